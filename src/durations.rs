@@ -27,14 +27,14 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     };
 
     let is_one_number = number.chars().all(|c| c.is_ascii_digit() || c == '.');
-    let length = match (unit_in_seconds, number.parse::<f64>()) {
+    let parsed = match (unit_in_seconds, number.parse::<f64>()) {
         (Some(unit), Ok(number)) if is_one_number => {
             Duration::try_from_secs_f64(number * unit).ok()
         }
         _ if text.ends_with("mo") => sum_of_terms(&format!("{number}months")),
         _ => sum_of_terms(text),
     };
-    length.ok_or_else(|| "not a duration, such as 10s, '1m 30s' or 500ms".to_owned())
+    parsed.ok_or_else(|| "not a duration, such as 10s, '1m 30s' or 500ms".to_owned())
 }
 
 /// Adds up terms such as `1m 30s`. humantime panics on some sums that overflow, so it gets one
@@ -51,23 +51,23 @@ fn sum_of_terms(text: &str) -> Option<Duration> {
 
     let mut sum = Duration::ZERO;
     for term in terms {
-        let length = humantime::parse_duration(str::from_utf8(term).ok()?).ok()?;
-        sum = sum.checked_add(length)?;
+        let duration = humantime::parse_duration(str::from_utf8(term).ok()?).ok()?;
+        sum = sum.checked_add(duration)?;
     }
     Some(sum)
 }
 
 /// Parses a duration as [`duration`] does, and refuses zero.
 pub fn positive_duration(text: &str) -> Result<Duration, String> {
-    let length = duration(text)?;
-    if length.is_zero() {
+    let parsed = duration(text)?;
+    if parsed.is_zero() {
         return Err("must be more than 0s".to_owned());
     }
-    Ok(length)
+    Ok(parsed)
 }
 
 /// Parses how long to keep the history.
-pub(crate) fn retention(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_retention(text: &str) -> Result<Duration, String> {
     if text.trim().eq_ignore_ascii_case("forever") {
         return Ok(FOREVER);
     }

@@ -27,7 +27,7 @@ pub(crate) struct UrlParts<'a> {
 
 impl<'a> UrlParts<'a> {
     /// Splits the text that follows the `//` of a URL.
-    pub(crate) fn of(rest: &'a str) -> Self {
+    pub(crate) fn parse(rest: &'a str) -> Self {
         let (place, query) = split_query(rest).unwrap_or((rest, ""));
         let (authority, path) = place.split_at(place.find('/').unwrap_or(place.len()));
         let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
@@ -69,7 +69,7 @@ pub(crate) fn is_padding(c: char) -> bool {
 
 /// Returns dblock's name for another client's scheme. Only drivers may follow a `+`:
 /// `+srv`, `+sentinel` or `+ssl` would change the meaning.
-pub(crate) fn own_scheme(scheme: &str) -> String {
+pub(crate) fn canonical_scheme(scheme: &str) -> String {
     const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy \
                            psycopg psycopg2 asyncpg pg8000";
 
@@ -93,7 +93,7 @@ pub(crate) fn own_scheme(scheme: &str) -> String {
 
 /// Returns whether a login without a colon may be a password, as for redis-cli(1).
 pub(crate) fn takes_password_alone(scheme: &str) -> bool {
-    own_scheme(scheme).starts_with("redis")
+    canonical_scheme(scheme).starts_with("redis")
 }
 
 /// Splits a URL around the `?` that begins its query, if it has one.
@@ -102,12 +102,12 @@ pub(crate) fn split_query(url: &str) -> Option<(&str, &str)> {
 }
 
 /// Returns the names and values in a query. It skips parameters without an `=`.
-pub(crate) fn parameters(query: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn query_parameters(query: &str) -> impl Iterator<Item = (&str, &str)> {
     query.split('&').filter_map(|pair| pair.split_once('='))
 }
 
 /// Normalises the name of a parameter, which clients spell in many ways.
-pub(crate) fn normalise(name: &str) -> String {
+pub(crate) fn normalise_parameter_name(name: &str) -> String {
     name.to_ascii_lowercase().replace(['-', '_'], "")
 }
 
@@ -163,7 +163,7 @@ mod tests {
             ("h?socket=/a@b", ["", "h", "", "socket=/a@b"]),
             ("", ["", "", "", ""]),
         ] {
-            let parts = UrlParts::of(rest);
+            let parts = UrlParts::parse(rest);
             let actual = [parts.login, parts.hosts, parts.path, parts.query];
             assert_eq!(actual, expected, "{rest}");
         }
@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn hiding_finds_a_password_that_parsing_does_not() {
         for (rest, password) in [("u:p/w@h/d", "p/w"), ("u:p?w@h/d", "p?w")] {
-            assert_eq!(UrlParts::of(rest).password(), None);
+            assert_eq!(UrlParts::parse(rest).password(), None);
             let span = password_span(rest.as_bytes(), false).expect("a password");
             assert_eq!(&rest[span], password);
         }

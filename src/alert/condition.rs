@@ -10,16 +10,16 @@ use crate::health::{
     AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts, Overview, TOLERATED_DOWNTIME,
 };
 use crate::lock::{Holder, Key, State};
-use crate::schedule::is_usual;
+use crate::schedule::is_usual_duration;
 
-const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
+const UNDECLARED_SERVICE_UPTIME: Duration = Duration::from_secs(3 * 3600);
 
 /// How long the next host may take to begin a job that another host could not start.
-const TAKEOVER: Duration = Duration::from_secs(60);
+const TAKEOVER_WINDOW: Duration = Duration::from_secs(60);
 
 /// The longest period of a job whose alert is held back to see whether cron invokes it at the next
 /// due time.
-const NEXT_START: Duration = Duration::from_secs(5 * 60);
+const NEXT_START_WAIT_MAX: Duration = Duration::from_secs(5 * 60);
 
 pub(super) enum KeyCondition {
     /// The key has trouble that is worth an alert.
@@ -40,12 +40,12 @@ impl KeyCondition {
     /// Returns the key's condition. The first rule that applies decides: that for services, a
     /// restore, a failure within its `--grace` or a handover, maintenance, an outage, and then the
     /// diagnosis as it is.
-    pub(super) fn of(overview: &Overview, key: &Key, causes: Causes<'_>) -> Self {
+    pub(super) fn evaluate(overview: &Overview, key: &Key, causes: Causes<'_>) -> Self {
         let facts = overview.facts(key);
         let diagnosis = overview.diagnoses.get(key);
         if let Some(service) = facts.service
             && (facts.is_only_a_service()
-                || diagnosis.is_some_and(|it| it.kind == DiagnosisKind::Down))
+                || diagnosis.is_some_and(|diagnosis| diagnosis.kind == DiagnosisKind::Down))
         {
             let disruption = causes.last_disruption();
             let is_excused =
@@ -60,7 +60,9 @@ impl KeyCondition {
             };
         }
 
-        let Some(diagnosis) = diagnosis.filter(|it| is_worth_an_alert(it.kind, facts)) else {
+        let Some(diagnosis) =
+            diagnosis.filter(|diagnosis| is_worth_an_alert(diagnosis.kind, facts))
+        else {
             return Self::without_diagnosis(facts);
         };
         let kind = diagnosis.kind;
@@ -80,14 +82,14 @@ impl KeyCondition {
             return Self::Paused(maintenance_alert(planned, facts, causes));
         }
 
-        let mut restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
+        let mut restated = match causes.outage.filter(|outage| outage.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
-            Some(outage) => outage.restate(diagnosis, facts),
+            Some(outage) => outage.diagnosis_with_cause(diagnosis, facts),
             None => diagnosis.clone(),
         };
         if kind == DiagnosisKind::Stuck
             && let Some(restore) = causes.restore
-            && restore.has_taken_grace_of_stuck_run(facts)
+            && restore.explains_stuck_run(facts)
         {
             restated.is_warning = true;
         }
@@ -100,7 +102,7 @@ impl KeyCondition {
     /// Holds back the alert about a frequent job that no host has tried at one due time, until the
     /// next due time and the same grace have passed. A short restart of the store can cost one
     /// invocation of the job, without `dblock alert` seeing an outage.
-    pub(super) fn unless_next_start_is_near(self, facts: Facts<'_>) -> Self {
+    pub(super) fn defer_if_next_start_is_near(self, facts: Facts<'_>) -> Self {
         let (Self::Firing(alert), Some(schedule)) = (&self, facts.schedule) else {
             return self;
         };
@@ -111,7 +113,7 @@ impl KeyCondition {
         // The next due time's own grace can be far longer: with `*/5 9-17 * * *`, that of 17:55
         // follows from the whole night.
         let has_waited = job.now.since(lost) > period + job.grace(lost) || job.was_due_after(lost);
-        if period > NEXT_START || has_waited {
+        if period > NEXT_START_WAIT_MAX || has_waited {
             return self;
         }
 
@@ -120,7 +122,9 @@ impl KeyCondition {
         let is_next_run = |row: &Holder| row.is_running() && row.acquired_at > Some(halfway);
         let was_not_started = match alert.kind() {
             DiagnosisKind::NotTried => true,
-            DiagnosisKind::Late => facts.obstacle().is_some_and(is_next_run) && !facts.has_failed(),
+            DiagnosisKind::Late => {
+                facts.blocking_row().is_some_and(is_next_run) && !facts.has_failed()
+            }
             _ => false,
         };
         if was_not_started {
@@ -131,7 +135,9 @@ impl KeyCondition {
 
     pub(super) fn severity(&self) -> Option<AlertSeverity> {
         match self {
-            Self::Firing(it) | Self::Restored(it) | Self::Paused(it) => Some(it.severity),
+            Self::Firing(alert) | Self::Restored(alert) | Self::Paused(alert) => {
+                Some(alert.severity)
+            }
             Self::Undecided | Self::Running | Self::Well => None,
         }
     }
@@ -139,10 +145,10 @@ impl KeyCondition {
     fn without_diagnosis(facts: Facts<'_>) -> Self {
         // A run that has been revoked is about to end without a success.
         let is_stopping = facts.rows.iter().any(|row| row.state == State::Revoked);
-        if is_stopping || legacy::is_called_stuck(facts) {
+        if is_stopping || legacy::would_report_stuck(facts) {
             return Self::Undecided;
         }
-        if !facts.is_held() || is_running_service(facts) {
+        if !facts.is_held() || looks_like_undeclared_service(facts) {
             return Self::Well;
         }
 
@@ -162,13 +168,13 @@ fn may_recover_from_failure(facts: Facts<'_>) -> bool {
         .schedule
         .is_some_and(|state| state.job.may_recover_within_grace());
     // Only `--at-most-once` forbids another run; `--tries` allows one after an interruption.
-    let may_run_again = facts.host_of_only_run().is_none();
+    let may_run_again = facts.host_of_at_most_once_run().is_none();
     let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
     may_run_again && (may_recover_within_grace || may_be_taken_over)
 }
 
 fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -> Alert {
-    let mut alert = Alert::planned(planned);
+    let mut alert = Alert::for_maintenance(planned);
 
     // A restored backup may still contain the lease of a run that later succeeded.
     if let Some(restore) = causes.restore
@@ -191,7 +197,9 @@ fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -
 /// Returns whether the schedule was edited during the current run. The job then has no open due
 /// time, but the run for the old due time has yet to succeed.
 fn was_edited_during_run(facts: Facts<'_>) -> bool {
-    let edited_at = facts.schedule.and_then(|it| it.job.records.edited_at());
+    let edited_at = facts
+        .schedule
+        .and_then(|state| state.job.records.edited_at());
     let began = facts
         .oldest_row(Holder::is_running)
         .and_then(Holder::grant_time);
@@ -205,7 +213,7 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
         .is_some_and(|state| state.job.has_recorded_interruption());
     was_interrupted
         && !facts.waiters.is_empty()
-        && facts.obstacle().is_none()
+        && facts.blocking_row().is_none()
         && !facts.is_overdue()
 }
 
@@ -221,20 +229,20 @@ fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
 
     // If `alert` always starts together with the job, every failure that it sees is new. So an
     // overdue job does not count.
-    failure.was_not_executed() && job.now.since(failure.at) < TAKEOVER && !job.is_overdue()
+    failure.was_not_executed() && job.now.since(failure.at) < TAKEOVER_WINDOW && !job.is_overdue()
 }
 
 /// Returns whether a job without a schedule runs like a service, although it lacks `--service`.
 /// Once it has run for hours, and for much longer than the run that failed, it counts as recovered.
-fn is_running_service(facts: Facts<'_>) -> bool {
+fn looks_like_undeclared_service(facts: Facts<'_>) -> bool {
     if facts.schedule.is_some() {
         return false;
     }
 
     let last_length = facts.past.last.as_ref().map(|run| run.held);
-    facts
-        .oldest_row(Holder::is_running)
-        .is_some_and(|run| run.held >= SERVICE_PROVEN && !is_usual(run.held, last_length))
+    facts.oldest_row(Holder::is_running).is_some_and(|run| {
+        run.held >= UNDECLARED_SERVICE_UPTIME && !is_usual_duration(run.held, last_length)
+    })
 }
 
 fn is_worth_an_alert(kind: DiagnosisKind, facts: Facts<'_>) -> bool {

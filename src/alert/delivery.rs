@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use anyhow::Error;
 
 use super::memory::HostMemory;
-use super::notification::{KeyUpdate, Maintenance, Report, StoreDown, StoreUp};
-use super::round::{Changes, Plan, Round, StoredLedger};
+use super::notification::{AlertReport, KeyUpdate, Maintenance, StoreDown, StoreUp};
+use super::round::{Changes, Round, RoundPlan, StoredLedger};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::{self, Ledger};
@@ -28,7 +28,7 @@ pub(crate) trait Effects {
         vec![updates]
     }
     /// A report without notifications makes no message.
-    fn deliver(&mut self, report: &Report<'_>) -> Result<(), Error>;
+    fn deliver(&mut self, report: &AlertReport<'_>) -> Result<(), Error>;
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error>;
     /// Like `amend`, for a rule that uses only these slots.
     fn amend_slots(
@@ -49,16 +49,20 @@ pub(crate) trait Effects {
 impl Round {
     /// Delivers a plan, and writes what was delivered. If the error is the store's, the caller passes
     /// it to [`Self::plan`].
-    pub(crate) fn carry_out(&mut self, plan: &Plan, io: &mut impl Effects) -> Result<(), Error> {
+    pub(crate) fn carry_out(
+        &mut self,
+        plan: &RoundPlan,
+        io: &mut impl Effects,
+    ) -> Result<(), Error> {
         match plan {
-            Plan::Retry | Plan::Silence => Ok(()),
-            Plan::StoreDown(down) => self.send_store_down(down, io),
-            Plan::Changes(changes) => self.send_changes(changes, io),
+            RoundPlan::Retry | RoundPlan::Silence => Ok(()),
+            RoundPlan::StoreDown(down) => self.send_store_down(down, io),
+            RoundPlan::Changes(changes) => self.send_changes(changes, io),
         }
     }
 
     fn send_store_down(&mut self, down: &StoreDown, io: &mut impl Effects) -> Result<(), Error> {
-        io.deliver(&Report::StoreDown(down))?;
+        io.deliver(&AlertReport::StoreDown(down))?;
         self.memory.is_outage_planned = matches!(down.maintenance, Some(Maintenance::Until(_)));
 
         // If the outage mark were set but the memory not saved, the host would stay silent when the
@@ -87,7 +91,7 @@ impl Round {
         let room_for_store_up = usize::from(self.down_since.is_some());
         for batch in io.batches(&changes.updates, room_for_store_up) {
             if is_recording {
-                let written = self.record_attempt(batch, &mut stored, io);
+                let written = self.record_delivery_attempt(batch, &mut stored, io);
                 // After a failed write the message is still worth delivering, unless it has `store-up`.
                 if self.down_since.is_some() {
                     written?;
@@ -98,7 +102,7 @@ impl Round {
 
             if is_recording
                 && !changes.is_up_to_date
-                && let Err(error) = self.record(batch, &mut stored, io)
+                && let Err(error) = self.record_delivery(batch, &mut stored, io)
             {
                 is_recording = false;
                 if has_sent {
@@ -114,7 +118,7 @@ impl Round {
     }
 
     /// Writes each [`KeyUpdate::entry_before_delivery`] of a batch that is about to be delivered.
-    fn record_attempt(
+    fn record_delivery_attempt(
         &self,
         batch: &[KeyUpdate],
         stored: &mut StoredLedger,
@@ -132,21 +136,27 @@ impl Round {
         let outage = &self.memory.outage;
         let store_up = self.down_since.map(|down_since| StoreUp {
             down_since,
-            jobs: outage.iter().flat_map(|it| it.jobs()).collect(),
-            unscheduled: outage.iter().flat_map(|it| it.unscheduled()).collect(),
+            jobs: outage
+                .iter()
+                .flat_map(|outage| outage.affected_keys())
+                .collect(),
+            unscheduled: outage
+                .iter()
+                .flat_map(|outage| outage.stopped_unscheduled_keys())
+                .collect(),
         });
-        io.deliver(&Report::Changes(store_up, batch))?;
+        io.deliver(&AlertReport::Changes(store_up, batch))?;
 
         let has_ended_outage = self.down_since.take().is_some();
         if has_ended_outage {
             io.set_outage_mark(None);
             self.memory.is_outage_planned = false;
         }
-        Ok(has_ended_outage || batch.iter().any(|it| !it.notifications.is_empty()))
+        Ok(has_ended_outage || batch.iter().any(|update| !update.notifications.is_empty()))
     }
 
     /// Records a delivered batch in the ledger, the host's memory and the records of its jobs.
-    fn record(
+    fn record_delivery(
         &mut self,
         batch: &[KeyUpdate],
         stored: &mut StoredLedger,
@@ -160,12 +170,16 @@ impl Round {
         for update in batch {
             self.memory.incidents.note_sent(update);
             self.memory.note_unserved(&update.key, &update.entry);
-            self.record_with_job(update, io)?;
+            self.record_in_job_records(update, io)?;
         }
         Ok(())
     }
 
-    fn record_with_job(&self, update: &KeyUpdate, io: &mut impl Effects) -> Result<(), Error> {
+    fn record_in_job_records(
+        &self,
+        update: &KeyUpdate,
+        io: &mut impl Effects,
+    ) -> Result<(), Error> {
         let key = &update.key;
         if update.has_suspicion() {
             io.amend(key, &|rows, now| {

@@ -8,23 +8,26 @@
 use std::time::Duration;
 
 use crate::health::{DiagnosisKind, Facts};
-use crate::output::text::rough;
+use crate::output::text::format_duration;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
 
 /// How long an incident is remembered once the job is stable. Trouble that is rarer causes at most
 /// four messages a day, even if each one has a beginning and an end.
-pub(super) const MEMORY: Duration = Duration::from_secs(12 * 3600);
+pub(super) const FLAP_WINDOW: Duration = Duration::from_secs(12 * 3600);
 
 pub(super) const STABLE_MIN: Duration = Duration::from_secs(3 * 3600);
-const PAUSES: u32 = 3;
+const STABLE_TIME_FACTOR: u32 = 3;
 
 /// Records that the job was in trouble `at` this time. If that ends a stable period, the job is
 /// flapping.
 pub(super) fn note_trouble(entry: &mut LedgerEntry, facts: Facts<'_>, at: StoreTime) {
     if let Some(stable_since) = entry.stable_since() {
-        let needed = at.since(stable_since).saturating_mul(PAUSES);
-        entry.note_flap(needed.clamp(STABLE_MIN, MEMORY), facts.schedule.is_some());
+        let needed = at.since(stable_since).saturating_mul(STABLE_TIME_FACTOR);
+        entry.note_flap(
+            needed.clamp(STABLE_MIN, FLAP_WINDOW),
+            facts.schedule.is_some(),
+        );
     }
 }
 
@@ -45,14 +48,18 @@ pub(super) fn is_stable(entry: &LedgerEntry, now: StoreTime) -> bool {
 /// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any
 /// diagnosis has been sent twice, one that was sent before does not count as a change for
 /// [`FLAP_WINDOW`].
-pub(super) fn alternates(entry: &LedgerEntry, kind: DiagnosisKind, now: StoreTime) -> bool {
+pub(super) fn is_alternating_kind(
+    entry: &LedgerEntry,
+    kind: DiagnosisKind,
+    now: StoreTime,
+) -> bool {
     entry.has_repeated_a_kind()
         && entry.has_sent(kind.name())
-        && now.since(entry.sent_at()) < MEMORY
+        && now.since(entry.sent_at()) < FLAP_WINDOW
 }
 
 pub(super) fn describe(entry: &LedgerEntry) -> String {
-    let needed = rough(entry.stability_needed());
+    let needed = format_duration(entry.stability_needed());
     format!(
         "the problem comes and goes, so it is considered over only after {needed} without a recurrence"
     )

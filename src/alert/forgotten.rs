@@ -30,7 +30,7 @@ struct OpenIncident {
 impl OpenIncidents {
     /// Follows the ledger. Only if a restore has just been noticed does a missing incident count as
     /// forgotten: otherwise another host has ended it.
-    pub(super) fn follow(
+    pub(super) fn sync_with_ledger(
         &mut self,
         overview: &Overview,
         known: &BTreeMap<Key, LedgerEntry>,
@@ -48,7 +48,7 @@ impl OpenIncidents {
         });
 
         for (key, entry) in known {
-            self.open(key, entry);
+            self.remember_if_open(key, entry);
         }
     }
 
@@ -57,10 +57,10 @@ impl OpenIncidents {
         if update.has_recovery() {
             self.0.remove(update.key.as_str());
         }
-        self.open(&update.key, &update.entry);
+        self.remember_if_open(&update.key, &update.entry);
     }
 
-    fn open(&mut self, key: &Key, entry: &LedgerEntry) {
+    fn remember_if_open(&mut self, key: &Key, entry: &LedgerEntry) {
         if let Some(trouble) = entry.open_incident() {
             let incident = OpenIncident {
                 trouble: trouble.to_owned(),
@@ -79,12 +79,16 @@ impl OpenIncidents {
     }
 
     /// Puts a forgotten incident back into a key's entry, once it can end.
-    pub(super) fn recall(&self, facts: Facts<'_>, mut entry: LedgerEntry) -> LedgerEntry {
+    pub(super) fn reopen_if_forgotten(
+        &self,
+        facts: Facts<'_>,
+        mut entry: LedgerEntry,
+    ) -> LedgerEntry {
         if let Some(incident) = self.0.get(facts.key.as_str())
             && incident.is_forgotten
             && incident.is_over(facts)
         {
-            entry.open(&incident.trouble, incident.at);
+            entry.open_incident_as(&incident.trouble, incident.at);
         }
         entry
     }
@@ -94,7 +98,7 @@ impl OpenIncident {
     /// The restore has also erased the failures that caused the incident, so a job that merely
     /// looks well may not have recovered.
     fn is_over(&self, facts: Facts<'_>) -> bool {
-        let succeeded_at = facts.success().map(|run| run.at);
+        let succeeded_at = facts.last_success().map(|run| run.at);
         let resolved_at = facts.resolution().map(|(at, _)| at);
         let is_retired = self.has_had_schedule && facts.schedule.is_none();
         succeeded_at.max(resolved_at) > Some(self.at) || is_retired || facts.is_service_up()

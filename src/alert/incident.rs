@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::condition::KeyCondition;
-use super::flapping::{self, MEMORY, STABLE_MIN};
+use super::flapping::{self, FLAP_WINDOW, STABLE_MIN};
 use super::inhibit::maintenance;
 use super::legacy;
 use super::memory::Causes;
@@ -15,7 +15,7 @@ use crate::system::moment::StoreTime;
 
 /// How long an incident may last before it is sent again. Whatever waits for the next reminder waits
 /// this long too: a gap in `missed.rs`, and the next run after maintenance.
-pub(super) const REMINDER: Duration = Duration::from_secs(24 * 3600);
+pub(super) const REMINDER_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 pub(super) struct Incident<'a> {
     pub facts: Facts<'a>,
@@ -41,7 +41,7 @@ impl Incident<'_> {
 
     /// Trouble is sent when it begins, gets worse or changes its kind.
     fn follow_trouble(&mut self, mut new: Alert) {
-        let sent = Sent::of(&self.entry);
+        let sent = Sent::from_entry(&self.entry);
         // `follow_restore` omits this, because a restored ledger may have an incident that ended
         // long ago.
         legacy::keep_critical(sent, &mut new);
@@ -53,9 +53,9 @@ impl Incident<'_> {
         );
         let is_worse = Some(new.severity) > sent.severity();
         let has_changed = self.is_other_kind(&new)
-            && (is_worse || !flapping::alternates(&self.entry, new.kind(), self.now));
+            && (is_worse || !flapping::is_alternating_kind(&self.entry, new.kind(), self.now));
 
-        if self.is_beginning() || (was_warning && new.is_critical()) || has_changed {
+        if self.would_begin_incident() || (was_warning && new.is_critical()) || has_changed {
             self.notify(new);
         } else {
             self.remind_if_due(new);
@@ -66,9 +66,9 @@ impl Incident<'_> {
     fn follow_restore(&mut self, mut new: Alert) {
         self.note_trouble(&mut new);
 
-        let is_known = matches!(Sent::of(&self.entry), Sent::Restore(_))
+        let is_known = matches!(Sent::from_entry(&self.entry), Sent::Restore(_))
             || legacy::may_have_sent_restore(&self.entry, &new);
-        if self.is_beginning() || !is_known {
+        if self.would_begin_incident() || !is_known {
             self.notify(new);
         } else {
             self.remind_if_due(new);
@@ -77,7 +77,7 @@ impl Incident<'_> {
 
     /// Maintenance gets no reminders, and does not count as flapping. But it hides no failure.
     fn follow_maintenance(&mut self, new: Alert) {
-        let sent = Sent::of(&self.entry);
+        let sent = Sent::from_entry(&self.entry);
         if new.is_critical() {
             if !sent.is_critical() {
                 self.send(Notification::Trouble, new);
@@ -104,7 +104,7 @@ impl Incident<'_> {
 
     /// The key has no trouble now, so its incident may be over.
     fn follow_recovery(&mut self, is_running: bool, has_new_gap: bool) {
-        let sent = Sent::of(&self.entry);
+        let sent = Sent::from_entry(&self.entry);
 
         // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
         let is_merely_due = sent
@@ -112,7 +112,8 @@ impl Incident<'_> {
             .is_some_and(|kind| kind != DiagnosisKind::Mismatch)
             && self.facts.is_due()
             && !self.is_retired_or_resolved();
-        let awaits_success = (is_running || is_merely_due) && !self.has_succeeded_since();
+        let awaits_success =
+            (is_running || is_merely_due) && !self.has_succeeded_since_last_message();
         if awaits_success || legacy::would_contradict_recovery(sent, self.facts) {
             return;
         }
@@ -138,9 +139,11 @@ impl Incident<'_> {
 
     /// Returns whether trouble would begin a new incident: the recipient knows of none, or a
     /// delivery has failed and it is unclear what the recipient got.
-    fn is_beginning(&self) -> bool {
-        matches!(Sent::of(&self.entry), Sent::Nothing | Sent::Maintenance(_))
-            || self.entry.unconfirmed().is_some()
+    fn would_begin_incident(&self) -> bool {
+        matches!(
+            Sent::from_entry(&self.entry),
+            Sent::Nothing | Sent::Maintenance(_)
+        ) || self.entry.unconfirmed_kind().is_some()
     }
 
     fn note_trouble(&mut self, alert: &mut Alert) {
@@ -152,23 +155,26 @@ impl Incident<'_> {
 
     /// LATE never counts as another kind, because a job in trouble is late during each retry.
     fn is_other_kind(&self, new: &Alert) -> bool {
-        let sent = Sent::of(&self.entry);
+        let sent = Sent::from_entry(&self.entry);
         sent.kind() != Some(new.kind())
             && new.kind().policy().alerting != Alerting::IfOverdue
             && !legacy::would_contradict_change(sent, self.facts)
     }
 
     /// Returns whether a run has succeeded since the last message.
-    fn has_succeeded_since(&self) -> bool {
+    fn has_succeeded_since_last_message(&self) -> bool {
         self.facts
-            .success()
+            .last_success()
             .is_some_and(|run| run.at >= self.entry.sent_at())
     }
 
     /// Returns whether an idle job is next due in more than a day.
     fn is_next_run_far_off(&self) -> bool {
-        let next_due = self.facts.schedule.map(|it| it.job.next_due(self.now));
-        next_due.is_some_and(|due| due.since(self.now) > REMINDER) && !self.facts.is_held()
+        let next_due = self
+            .facts
+            .schedule
+            .map(|state| state.job.next_due(self.now));
+        next_due.is_some_and(|due| due.since(self.now) > REMINDER_INTERVAL) && !self.facts.is_held()
     }
 
     /// Returns whether a person has ended the trouble, with `dblock retire` or `dblock resolve`.
@@ -177,7 +183,9 @@ impl Incident<'_> {
         if facts.is_only_a_service() {
             return false;
         }
-        if facts.service.is_none() && Sent::of(&self.entry).kind() == Some(DiagnosisKind::Down) {
+        if facts.service.is_none()
+            && Sent::from_entry(&self.entry).kind() == Some(DiagnosisKind::Down)
+        {
             return true;
         }
 
@@ -185,11 +193,11 @@ impl Incident<'_> {
         let is_unknown = facts.rows.is_empty() && past.last.is_none() && past.success.is_none();
         let has_lost_schedule =
             facts.schedule.is_none() && (self.entry.had_schedule() || is_unknown);
-        has_lost_schedule || past.is_retired() || self.resolution_since().is_some()
+        has_lost_schedule || past.is_retired() || self.resolution_since_last_message().is_some()
     }
 
     /// Returns who has resolved the job since the last message, and why.
-    fn resolution_since(&self) -> Option<String> {
+    fn resolution_since_last_message(&self) -> Option<String> {
         let (at, by_whom) = self.facts.resolution()?;
         (at >= self.entry.sent_at()).then_some(by_whom)
     }
@@ -202,7 +210,7 @@ impl Incident<'_> {
     }
 
     fn remind_if_due(&mut self, alert: Alert) {
-        if self.now.since(self.entry.sent_at()) >= REMINDER {
+        if self.now.since(self.entry.sent_at()) >= REMINDER_INTERVAL {
             self.send(Notification::Reminder, alert);
         }
     }
@@ -210,20 +218,20 @@ impl Incident<'_> {
     /// Sends maintenance. The ledger records maintenance even if the notification warns of a restore,
     /// so that no host announces the block again.
     fn announce_maintenance(&mut self, alert: Alert) {
-        self.record(&alert);
-        let alert = maintenance::with_restore(alert, self.causes.restore, self.facts);
+        self.record_sent(&alert);
+        let alert = maintenance::with_restore_warning(alert, self.causes.restore, self.facts);
         self.notifications.push(Notification::Trouble(alert));
     }
 
     fn send(&mut self, notification: fn(Alert) -> Notification, mut alert: Alert) {
-        alert.command = self.facts.command(alert.kind());
-        alert.next_due = self.facts.schedule.map(|it| it.job.coming_due_time());
-        self.record(&alert);
+        alert.command = self.facts.command_for(alert.kind());
+        alert.next_due = self.facts.schedule.map(|state| state.job.coming_due_time());
+        self.record_sent(&alert);
         self.notifications.push(notification(alert));
     }
 
     /// Records in the ledger entry that `alert` was sent. [`Sent::from_entry`] reads that back.
-    fn record(&mut self, alert: &Alert) {
+    fn record_sent(&mut self, alert: &Alert) {
         let kind = alert.kind();
         let is_maintenance = alert.severity == AlertSeverity::Info;
         let is_warning = alert.diagnosis.is_warning && kind.policy().may_be_warning;
@@ -233,29 +241,31 @@ impl Incident<'_> {
             None => SentAs::Usual,
         };
 
-        let shared_kind = legacy::shared_kind(kind, self.facts);
-        self.entry.open(shared_kind.name(), self.now);
+        let shared_kind = legacy::compatible_kind(kind, self.facts);
+        self.entry.open_incident_as(shared_kind.name(), self.now);
         self.entry
             .note_sent(kind.name(), sent_as, self.facts.schedule.is_some());
         if !is_maintenance {
-            self.entry.note_kind(kind.name());
+            self.entry.note_kind_sent(kind.name());
         }
     }
 
     /// The job is well, but not yet for long enough. A flapping one still gets its reminders.
     fn keep_open(&mut self) {
         let stable_since = self.entry.note_stable(self.now);
-        let (kind, is_warning) = match Sent::of(&self.entry) {
+        let (kind, is_warning) = match Sent::from_entry(&self.entry) {
             Sent::Firing(Some(kind)) => (kind, false),
             Sent::Warning(Some(kind)) | Sent::Restore(Some(kind)) => (kind, true),
             _ => return,
         };
 
         if flapping::is_flapping(&self.entry) {
-            let since = self.facts.time(stable_since);
+            let since = self.facts.format_time(stable_since);
             let flaps = flapping::describe(&self.entry);
             let headline = format!("it has been healthy since {since}, but {flaps}");
-            let diagnosis = self.see_status(kind, &headline).warning_if(is_warning);
+            let diagnosis = self
+                .diagnosis_suggesting_status(kind, &headline)
+                .warning_if(is_warning);
             self.remind_if_due(Alert::new(diagnosis));
         }
     }
@@ -270,15 +280,19 @@ impl Incident<'_> {
     /// Sends the beginning, as a warning, and the end of an incident that was over before its
     /// beginning could be delivered. Without such an incident, nothing is sent.
     fn send_unconfirmed_incident(&mut self) {
-        let Some(kind) = self.entry.unconfirmed().and_then(DiagnosisKind::named) else {
-            self.entry.set_unconfirmed(None);
+        let Some(kind) = self
+            .entry
+            .unconfirmed_kind()
+            .and_then(DiagnosisKind::from_name)
+        else {
+            self.entry.set_unconfirmed_kind(None);
             return;
         };
 
         let headline = "the problem is over, but the alert about it may not have arrived";
         self.notifications.push(Notification::Trouble(Alert {
             severity: AlertSeverity::Warning,
-            ..Alert::new(self.see_status(kind, headline))
+            ..Alert::new(self.diagnosis_suggesting_status(kind, headline))
         }));
 
         self.entry.restart_stable_time(self.now);
@@ -286,37 +300,40 @@ impl Incident<'_> {
     }
 
     fn send_recovery(&mut self, from: String) {
-        if !matches!(Sent::of(&self.entry), Sent::Maintenance(_)) {
+        if !matches!(Sent::from_entry(&self.entry), Sent::Maintenance(_)) {
             // The ledger lacks the kind if version 0.2.1 has sent the beginning.
-            self.entry.note_kind(&from);
+            self.entry.note_kind_sent(&from);
         }
-        self.entry.close();
+        self.entry.close_incident();
 
         let sent_at = self.entry.sent_at();
         self.notifications.push(Notification::Recovered {
             from,
-            success: self.facts.success().filter(|run| run.at >= sent_at),
+            success: self.facts.last_success().filter(|run| run.at >= sent_at),
             is_service_up: self.facts.is_service_up(),
-            resolution: self.resolution_since(),
+            resolution: self.resolution_since_last_message(),
         });
     }
 
-    fn see_status(&self, kind: DiagnosisKind, headline: &str) -> Diagnosis {
-        let command = self.facts.suggester.on_key("status", self.facts.key);
-        Diagnosis::of_command(kind, headline, &command)
+    fn diagnosis_suggesting_status(&self, kind: DiagnosisKind, headline: &str) -> Diagnosis {
+        let command = self
+            .facts
+            .suggester
+            .command_for_key("status", self.facts.key);
+        Diagnosis::with_command_step(kind, headline, &command)
     }
 
     /// Forgets an incident that has ended, so that the next trouble does not count as flapping.
     pub(super) fn forget_if_finished(&mut self) {
         let entry = &self.entry;
-        if entry.open_incident().is_some() || entry.unconfirmed().is_some() {
+        if entry.open_incident().is_some() || entry.unconfirmed_kind().is_some() {
             return;
         }
 
         let ended_long_ago = entry
             .stable_since()
-            .is_none_or(|since| self.now.since(since) >= MEMORY);
-        if entry.kinds_sent() == 0 || ended_long_ago || self.is_retired_or_resolved() {
+            .is_none_or(|since| self.now.since(since) >= FLAP_WINDOW);
+        if entry.sent_kind_count() == 0 || ended_long_ago || self.is_retired_or_resolved() {
             self.entry.forget_details();
         }
     }

@@ -11,13 +11,13 @@ use crate::records::LedgerEntry;
 
 /// Version 0.2.1 calls every run STUCK that takes much longer than usual, and would contradict a
 /// recovery during such a run.
-pub(super) fn is_called_stuck(facts: Facts<'_>) -> bool {
+pub(super) fn would_report_stuck(facts: Facts<'_>) -> bool {
     facts.slow_run().is_some()
 }
 
 /// Returns the diagnosis that version 0.2.1 has to find in the ledger.
-pub(super) fn shared_kind(kind: DiagnosisKind, facts: Facts<'_>) -> DiagnosisKind {
-    if is_called_stuck(facts) {
+pub(super) fn compatible_kind(kind: DiagnosisKind, facts: Facts<'_>) -> DiagnosisKind {
+    if would_report_stuck(facts) {
         DiagnosisKind::Stuck
     } else if kind.policy().symptom == Symptom::NoRun && facts.has_stopped_with_mismatch() {
         DiagnosisKind::Mismatch
@@ -30,7 +30,7 @@ pub(super) fn shared_kind(kind: DiagnosisKind, facts: Facts<'_>) -> DiagnosisKin
 /// insists on NOT TRIED for new times of an overdue job, which it counts from the last success.
 pub(super) fn would_contradict_change(sent: Sent, facts: Facts<'_>) -> bool {
     match (sent.kind(), facts.schedule) {
-        (Some(DiagnosisKind::Stuck), _) => is_called_stuck(facts),
+        (Some(DiagnosisKind::Stuck), _) => would_report_stuck(facts),
         (Some(DiagnosisKind::NotTried), Some(state)) => {
             let Some(edit) = state.job.records.overdue_edit() else {
                 return false;
@@ -76,7 +76,7 @@ pub(super) fn keep_critical(sent: Sent, alert: &mut Alert) {
 /// was noticed counts as the warning about it, except one about a block.
 pub(super) fn may_have_sent_restore(entry: &LedgerEntry, alert: &Alert) -> bool {
     Some(entry.sent_at()) >= alert.restore_noticed
-        && Sent::of(entry).kind() != Some(DiagnosisKind::Blocked)
+        && Sent::from_entry(entry).kind() != Some(DiagnosisKind::Blocked)
 }
 
 /// The `block` and `unblock` of earlier versions leave no trace in the job's records.
@@ -87,6 +87,6 @@ pub(super) fn has_unnoted_block(facts: Facts<'_>) -> bool {
         rows,
         ..
     } = facts;
-    schedule.is_some_and(|it| it.has_unnoted_block(rows))
-        || service.is_some_and(|it| it.has_unnoted_block(rows))
+    schedule.is_some_and(|state| state.has_unnoted_block(rows))
+        || service.is_some_and(|service| service.has_unnoted_block(rows))
 }

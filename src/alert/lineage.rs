@@ -12,7 +12,7 @@ use crate::health::Overview;
 use crate::records::journal::keep_last;
 
 /// How many fingerprints are kept for all jobs together, and the minimum for each job.
-const ROOM: usize = 2000;
+const FINGERPRINTS_MAX: usize = 2000;
 const PER_JOB_MIN: usize = 8;
 
 /// The last fingerprints of each job, the oldest first.
@@ -24,8 +24,8 @@ impl Lineage {
         self.0.is_empty()
     }
 
-    pub(super) fn follow(&mut self, overview: &Overview) {
-        let room = PER_JOB_MIN.max(ROOM / overview.schedules.len().max(1));
+    pub(super) fn record_fingerprints(&mut self, overview: &Overview) {
+        let room = PER_JOB_MIN.max(FINGERPRINTS_MAX / overview.schedules.len().max(1));
         let mut before = std::mem::take(&mut self.0);
         for state in &overview.schedules {
             let key = state.job.key().as_str();
@@ -38,7 +38,7 @@ impl Lineage {
         }
     }
 
-    pub(super) fn includes(&self, overview: &Overview) -> bool {
+    pub(super) fn recognizes_store(&self, overview: &Overview) -> bool {
         overview.schedules.iter().any(|state| {
             let seen = self.0.get(state.job.key().as_str());
             seen.is_some_and(|seen| seen.contains(&state.fingerprint))

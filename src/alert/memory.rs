@@ -21,7 +21,7 @@ use crate::records::{LedgerEntry, SentAs};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How much later than its end a run may appear in the history.
-const LATE_ENTRY: Duration = Duration::from_secs(600);
+const HISTORY_DELAY_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -66,7 +66,7 @@ impl HostMemory {
     /// Returns the memory to inherit from among the `others`, which were saved for other store
     /// addresses. It must recognize this store, and `self` must never have seen a job. So a copy of
     /// a store that is refreshed from production keeps its own memory.
-    pub(crate) fn predecessor<T>(
+    pub(crate) fn find_predecessor<T>(
         &self,
         overview: &Overview,
         others: impl FnOnce() -> Vec<(T, Self)>,
@@ -77,7 +77,7 @@ impl HostMemory {
 
         others()
             .into_iter()
-            .filter(|(_, other)| other.lineage.includes(overview))
+            .filter(|(_, other)| other.lineage.recognizes_store(overview))
             .max_by_key(|(_, other)| other.last_report)
     }
 
@@ -92,10 +92,10 @@ impl HostMemory {
     ) {
         if let (Some(noticed), Some(last_seen)) = (down_since, self.last_report) {
             let outage = Outage::new(overview, known, (last_seen, noticed), now);
-            self.outage = Some(outage.joined_to(self.outage.take()));
+            self.outage = Some(outage.merged_with(self.outage.take()));
         }
 
-        self.lineage.follow(overview);
+        self.lineage.record_fingerprints(overview);
 
         for (key, entry) in known {
             self.note_unserved(key, entry);
@@ -107,31 +107,32 @@ impl HostMemory {
         });
 
         let known_restore = self.last_restore();
-        self.follow_successes(overview, known);
-        let has_service_gone_back = self.follow_services(overview);
+        self.update_seen_successes(overview, known);
+        let has_service_gone_back = self.update_seen_services(overview);
         let is_restore_new = self.last_restore() > known_restore || has_service_gone_back;
-        self.incidents.follow(overview, known, is_restore_new);
+        self.incidents
+            .sync_with_ledger(overview, known, is_restore_new);
     }
 
-    fn follow_successes(&mut self, overview: &Overview, known: &BTreeMap<Key, LedgerEntry>) {
+    fn update_seen_successes(&mut self, overview: &Overview, known: &BTreeMap<Key, LedgerEntry>) {
         // A job without a schedule has been retired, and is forgotten.
         let mut before = std::mem::take(&mut self.successes);
         for state in &overview.schedules {
             let key = state.job.key();
             let seen_before = before.remove(key.as_str());
-            if let Some(seen) = SeenSuccess::after(seen_before, state, known.get(key)) {
+            if let Some(seen) = SeenSuccess::updated(seen_before, state, known.get(key)) {
                 self.successes.insert(key.to_string(), seen);
             }
         }
     }
 
     /// Returns whether the record of any service has just been found to have gone back in time.
-    fn follow_services(&mut self, overview: &Overview) -> bool {
+    fn update_seen_services(&mut self, overview: &Overview) -> bool {
         let before = std::mem::take(&mut self.services);
         let mut has_gone_back = false;
         for (key, service) in &overview.services {
             let seen_before = before.get(key.as_str()).copied().unwrap_or_default();
-            let seen = SeenService::after(seen_before, service);
+            let seen = SeenService::updated(seen_before, service);
             has_gone_back |= seen.restore_noticed != seen_before.restore_noticed;
             self.services.insert(key.to_string(), seen);
         }
@@ -139,12 +140,12 @@ impl HostMemory {
     }
 
     pub(super) fn note_unserved(&mut self, key: &Key, entry: &LedgerEntry) {
-        if let Some(due) = entry.last_unserved().max(self.last_unserved(key)) {
+        if let Some(due) = entry.last_unserved_due().max(self.last_unserved_due(key)) {
             self.unserved.insert(key.to_string(), due);
         }
     }
 
-    pub(super) fn last_unserved(&self, key: &Key) -> Option<StoreTime> {
+    pub(super) fn last_unserved_due(&self, key: &Key) -> Option<StoreTime> {
         self.unserved.get(key.as_str()).copied()
     }
 
@@ -152,7 +153,7 @@ impl HostMemory {
     fn last_restore(&self) -> Option<StoreTime> {
         self.successes
             .values()
-            .filter_map(SeenSuccess::restore)
+            .filter_map(SeenSuccess::detected_restore)
             .map(|restore| restore.noticed)
             .max()
     }
@@ -160,7 +161,7 @@ impl HostMemory {
     /// Returns how far back to look for failures that the recipient does not know of.
     pub(super) fn unreported_time(&self, now: StoreTime) -> Duration {
         match self.last_report {
-            Some(reported) if reported <= now => now.since(reported) + LATE_ENTRY,
+            Some(reported) if reported <= now => now.since(reported) + HISTORY_DELAY_MAX,
             // The store's clock may have been set back.
             _ => Duration::MAX,
         }
@@ -169,19 +170,22 @@ impl HostMemory {
     pub(super) fn causes(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Causes<'_> {
         Causes {
             outage: self.outage.as_ref(),
-            restore: self.restore_of(facts, entry),
+            restore: self.restore_affecting(facts, entry),
         }
     }
 
-    fn restore_of(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Option<Restore<'_>> {
+    fn restore_affecting(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Option<Restore<'_>> {
         if facts.is_only_a_service() {
-            let by_services = self.services.values().filter_map(|it| it.restore_noticed);
+            let by_services = self
+                .services
+                .values()
+                .filter_map(|seen| seen.restore_noticed);
             let noticed = by_services.chain(self.last_restore()).max();
             return noticed.map(Restore::seen_elsewhere);
         }
 
         if let Some(seen) = self.successes.get(facts.key.as_str())
-            && let Some(restore) = seen.restore()
+            && let Some(restore) = seen.detected_restore()
         {
             return Some(restore);
         }
@@ -228,7 +232,7 @@ mod tests {
             old.observe(overview, &BTreeMap::new(), None, StoreTime::EPOCH);
         }
         let goes_on = |own: &HostMemory, overview| {
-            own.predecessor(overview, || vec![((), old.clone())])
+            own.find_predecessor(overview, || vec![((), old.clone())])
                 .is_some()
         };
         assert!(goes_on(&HostMemory::default(), &backup));

@@ -2,7 +2,7 @@
 //! incident, so MISSED has neither a reminder nor a recovery.
 
 use super::flapping;
-use super::incident::{Incident, REMINDER};
+use super::incident::{Incident, REMINDER_INTERVAL};
 use super::memory::Causes;
 use super::notification::{Alert, Notification};
 use super::sent::Sent;
@@ -29,7 +29,9 @@ impl NewGap {
         let facts = incident.facts;
         let entry = &mut incident.entry;
 
-        let Some((schedule, missed)) = facts.schedule.and_then(|it| Some((it, it.missed()?)))
+        let Some((schedule, missed)) = facts
+            .schedule
+            .and_then(|state| Some((state, state.last_gap()?)))
         else {
             entry.set_sent_misses(None);
             return None;
@@ -39,7 +41,10 @@ impl NewGap {
             return None;
         }
 
-        let ended = schedule.job.next_due(missed.last).min(schedule.job.since());
+        let ended = schedule
+            .job
+            .next_due(missed.last)
+            .min(schedule.job.done_or_created_at());
         let kind = match facts.resolution() {
             Some((resolved_at, _)) if resolved_at >= ended => MissKind::Harmless,
             _ => schedule.kind_of_gaps_after(last_sent),
@@ -73,7 +78,7 @@ impl NewGap {
                 diagnosis.headline += ", while it was blocked";
                 incident
                     .notifications
-                    .push(Notification::Missed(Alert::planned(diagnosis)));
+                    .push(Notification::Missed(Alert::for_maintenance(diagnosis)));
             }
             MissKind::Lost if is_alone && !self.is_worth_a_message(incident) => return None,
             MissKind::Lost => self.notify_lost(diagnosis, incident),
@@ -89,7 +94,7 @@ impl NewGap {
         let is_open = incident.entry.open_incident().is_some();
         let mut diagnosis = self.with_cause(diagnosis, incident);
 
-        incident.entry.note_kind(DiagnosisKind::Missed.name());
+        incident.entry.note_kind_sent(DiagnosisKind::Missed.name());
         if !is_open {
             incident.entry.set_sent_at(incident.now);
             incident.entry.note_stable(self.ended);
@@ -106,7 +111,7 @@ impl NewGap {
     /// Returns whether lost due times get a message of their own.
     fn is_worth_a_message(&self, incident: &Incident<'_>) -> bool {
         let entry = &incident.entry;
-        let sent = Sent::of(entry);
+        let sent = Sent::from_entry(entry);
         if sent.is_critical() {
             // The recipient knows that the job does not succeed.
             return false;
@@ -119,17 +124,19 @@ impl NewGap {
         }
 
         // A recipient that knows of nothing but one gap has to learn that more have followed.
-        let is_second_gap = !self.was_flapping && entry.kinds_sent() == 1;
+        let is_second_gap = !self.was_flapping && entry.sent_kind_count() == 1;
         is_second_gap
             || flapping::is_stable(entry, incident.now)
-            || incident.now.since(entry.sent_at()) >= REMINDER
+            || incident.now.since(entry.sent_at()) >= REMINDER_INTERVAL
     }
 
     fn with_cause(&self, mut diagnosis: Diagnosis, incident: &Incident<'_>) -> Diagnosis {
         let Causes { outage, restore } = incident.causes;
         let facts = incident.facts;
 
-        if let Some(restated) = restore.and_then(|it| it.diagnosis_of_gap(self.missed, facts)) {
+        if let Some(restated) =
+            restore.and_then(|restore| restore.diagnosis_of_gap(self.missed, facts))
+        {
             return restated;
         }
         if let Some(outage) = outage

@@ -59,7 +59,7 @@ mod update;
 pub(crate) use delivery::Effects;
 pub(crate) use memory::HostMemory;
 pub(crate) use notification::{
-    Alert, KeyUpdate, Maintenance, Notification, Report, StoreDown, StoreUp,
+    Alert, AlertReport, KeyUpdate, Maintenance, Notification, StoreDown, StoreUp,
 };
-pub(crate) use round::{Plan, Reading, Round, StoredLedger, TOLERATED_OUTAGE};
+pub(crate) use round::{Reading, Round, RoundPlan, StoredLedger, TOLERATED_OUTAGE};
 pub(crate) use update::severity_of;

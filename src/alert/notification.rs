@@ -7,7 +7,7 @@ use crate::schedule::ScheduleState;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The contents of one message.
-pub(crate) enum Report<'a> {
+pub(crate) enum AlertReport<'a> {
     StoreDown(&'a StoreDown),
     Changes(Option<StoreUp<'a>>, &'a [KeyUpdate]),
 }
@@ -108,7 +108,7 @@ impl Alert {
         self.severity == AlertSeverity::Critical
     }
 
-    pub(super) fn planned(diagnosis: Diagnosis) -> Self {
+    pub(super) fn for_maintenance(diagnosis: Diagnosis) -> Self {
         Self {
             severity: AlertSeverity::Info,
             ..Self::new(diagnosis)
@@ -122,7 +122,7 @@ impl Notification {
 
     /// Returns the diagnosis of the incident that this notification opens or closes. The
     /// announcement of maintenance does not count.
-    pub(super) fn begins_or_ends(&self) -> Option<String> {
+    pub(super) fn kind_opened_or_closed(&self) -> Option<String> {
         match self {
             Self::Trouble(alert) if alert.severity > AlertSeverity::Info => {
                 Some(alert.diagnosis.kind.to_string())
@@ -167,7 +167,7 @@ pub(crate) struct KeyUpdate {
 
 impl KeyUpdate {
     /// Suspicions and restarts are recorded as sent in the job's records, and not in the ledger.
-    pub(super) fn is_recorded_with_job(&self) -> bool {
+    pub(super) fn is_tracked_in_job_records(&self) -> bool {
         self.has_suspicion() || self.last_restart.is_some()
     }
 
@@ -175,7 +175,9 @@ impl KeyUpdate {
     /// suspicion or the restart in this update.
     pub(super) fn is_still_unsent(&self, state: &ScheduleState, recipient: &Key) -> bool {
         let suspicion = state.advice().suspicion();
-        if self.has_suspicion() && !suspicion.is_some_and(|it| it.is_unsent_to(recipient)) {
+        if self.has_suspicion()
+            && !suspicion.is_some_and(|suspicion| suspicion.is_unsent_to(recipient))
+        {
             return false;
         }
 

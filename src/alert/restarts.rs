@@ -9,7 +9,7 @@ use crate::health::{Facts, is_recent};
 use crate::lock::Key;
 use crate::output::sentences;
 
-pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) {
+pub(super) fn add_notifications(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) {
     let Some(schedule) = facts.schedule else {
         return;
     };
@@ -25,7 +25,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) 
     update.last_restart = Some(last.due);
     let problem = restarts
         .iter()
-        .map(|restart| sentences::restart(restart, facts.now))
+        .map(|restart| sentences::describe_restart(restart, facts.now))
         .collect::<Vec<_>>()
         .join("; ");
     update
@@ -39,7 +39,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) 
             resolution: None,
             is_service_up: false,
             from: Notification::RESTARTED.to_owned(),
-            success: facts.success().filter(|run| run.at >= due_at),
+            success: facts.last_success().filter(|run| run.at >= due_at),
         });
     }
 }

@@ -48,9 +48,9 @@ pub(crate) struct StoredLedger {
 
 impl StoredLedger {
     /// `copies` has the rows of the ledger's key on each server.
-    pub(crate) fn of(copies: &[Rows], now: StoreTime) -> Self {
+    pub(crate) fn from_copies(copies: &[Rows], now: StoreTime) -> Self {
         let ledger = Ledger::read(copies);
-        let outdated = ledger.outdated_in(copies);
+        let outdated = ledger.outdated_slots(copies);
         Self {
             ledger,
             outdated,
@@ -65,7 +65,7 @@ impl StoredLedger {
         for state in &overview.schedules {
             let key = state.job.key();
             let entry = entries.remove(key).unwrap_or_default();
-            if let Some(query) = unserved::runs_to_read(overview.facts(key), &entry) {
+            if let Some(query) = unserved::history_query(overview.facts(key), &entry) {
                 queries.push((key.clone(), query));
             }
         }
@@ -91,7 +91,7 @@ pub(crate) enum Reading<'a> {
 }
 
 /// What to send, and what to write once that is delivered. [`Round::carry_out`] does both.
-pub(crate) enum Plan {
+pub(crate) enum RoundPlan {
     /// The outage may yet turn out to be short: pause, and read again.
     Retry,
     /// The store cannot be used, and nothing is sent about that.
@@ -127,7 +127,7 @@ impl Round {
     ///
     /// An outage at the former address explains what the jobs have missed. But no `store-up` is
     /// sent, because this store may be a copy whose original is still down.
-    pub(crate) fn inherit(&mut self, memory: HostMemory, former_outage: Option<HostTime>) {
+    pub(crate) fn inherit_memory(&mut self, memory: HostMemory, former_outage: Option<HostTime>) {
         self.memory_at_start.clone_from(&memory);
         self.memory = memory;
         self.former_outage = former_outage;
@@ -144,7 +144,10 @@ impl Round {
     /// last success, which may follow a run that the outage has stopped.
     ///
     /// An incomplete overview counts as an outage, because keys in trouble would seem to have recovered.
-    pub(crate) fn runs_to_read(&self, overview: &Overview) -> Result<Option<Vec<Key>>, StoreError> {
+    pub(crate) fn keys_to_read_after_outage(
+        &self,
+        overview: &Overview,
+    ) -> Result<Option<Vec<Key>>, StoreError> {
         if let Some(unread) = &overview.unread {
             return Err(StoreError::Unavailable(format!("cannot read {unread}")));
         }
@@ -162,7 +165,7 @@ impl Round {
     }
 
     /// Decides all that a round sends. `now` is this host's time; keys are judged by the store's.
-    pub(crate) fn plan(&mut self, reading: Reading<'_>, now: HostTime) -> Plan {
+    pub(crate) fn plan(&mut self, reading: Reading<'_>, now: HostTime) -> RoundPlan {
         match reading {
             Reading::Keys {
                 overview,
@@ -173,11 +176,11 @@ impl Round {
             Reading::BrokenSettings { error, is_terminal } => {
                 let is_usage = matches!(error, ConfigError::Usage(_));
                 if is_usage || is_terminal || self.down_since.is_some() {
-                    return Plan::Silence;
+                    return RoundPlan::Silence;
                 }
 
                 // A missing password file stops this host's jobs as surely as a store that is down.
-                Plan::StoreDown(StoreDown {
+                RoundPlan::StoreDown(StoreDown {
                     since: now,
                     why: error.to_string(),
                     maintenance: None,
@@ -186,7 +189,12 @@ impl Round {
         }
     }
 
-    fn plan_changes(&mut self, overview: &Overview, stored: StoredLedger, in_use: &[Key]) -> Plan {
+    fn plan_changes(
+        &mut self,
+        overview: &Overview,
+        stored: StoredLedger,
+        in_use: &[Key],
+    ) -> RoundPlan {
         let known = stored.ledger.entries();
         let read_at = stored.now;
 
@@ -201,7 +209,7 @@ impl Round {
         self.memory.observe(overview, &known, down_since, read_at);
 
         let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
-        Plan::Changes(Changes {
+        RoundPlan::Changes(Changes {
             is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),
             updates,
             read_at,
@@ -211,7 +219,7 @@ impl Round {
 
     /// An outage is sent once, without reminders. Within maintenance of all watched jobs it is only
     /// information, and is sent again as critical if it outlasts that maintenance.
-    fn plan_outage(&mut self, error: &StoreError, tick: Tick, now: HostTime) -> Plan {
+    fn plan_outage(&mut self, error: &StoreError, tick: Tick, now: HostTime) -> RoundPlan {
         let (first_tick, failed_at) = *self.first_failure.get_or_insert((tick, now));
         if self.down_since.is_some() {
             // If the read succeeded and only a write failed, the memory already shows the outage as
@@ -225,13 +233,13 @@ impl Round {
         let current_end = end.filter(|end| now < *end);
         let has_outlasted = self.memory.is_outage_planned && current_end.is_none();
         let (since, maintenance) = match self.down_since {
-            None if may_pass => return Plan::Retry,
+            None if may_pass => return RoundPlan::Retry,
             None => (failed_at, current_end.map(Maintenance::Until)),
             Some(since) if has_outlasted => (since, end.map(Maintenance::Ended)),
-            Some(_) => return Plan::Silence,
+            Some(_) => return RoundPlan::Silence,
         };
 
-        Plan::StoreDown(StoreDown {
+        RoundPlan::StoreDown(StoreDown {
             since,
             why: error.to_string(),
             maintenance,
@@ -254,7 +262,7 @@ impl Round {
 
     /// Returns whether another host has notified about one of the same keys since the plan was
     /// made. `schedules` are fresh readings of [`Changes::keys_to_read_again`].
-    pub(crate) fn is_overtaken(
+    pub(crate) fn has_other_host_notified(
         &self,
         changes: &Changes,
         current: &StoredLedger,
@@ -263,7 +271,7 @@ impl Round {
         let entries_before = changes.stored.ledger.entries();
         let entries_now = current.ledger.entries();
 
-        changes.to_send().any(|update| {
+        changes.updates_to_send().any(|update| {
             let key = &update.key;
             let before = entries_before.get(key).cloned().unwrap_or_default();
             let now = entries_now.get(key).cloned().unwrap_or_default();
@@ -272,7 +280,7 @@ impl Round {
             }
 
             let state = schedules.iter().find(|state| state.job.key() == key);
-            update.is_recorded_with_job()
+            update.is_tracked_in_job_records()
                 && !state.is_some_and(|state| update.is_still_unsent(state, &self.recipient))
         })
     }
@@ -281,13 +289,13 @@ impl Round {
 impl Changes {
     /// Adopts the ledger that was read under the lock. Returns `false` if the ledger has changed
     /// since the plan was made.
-    pub(crate) fn confirm(&mut self, current: StoredLedger) -> bool {
+    pub(crate) fn adopt_ledger(&mut self, current: StoredLedger) -> bool {
         let planned_from = std::mem::replace(&mut self.stored, current);
         planned_from.ledger == self.stored.ledger
     }
 
     /// Returns the updates that have a notification.
-    pub(crate) fn to_send(&self) -> impl Iterator<Item = &KeyUpdate> {
+    pub(crate) fn updates_to_send(&self) -> impl Iterator<Item = &KeyUpdate> {
         self.updates
             .iter()
             .filter(|update| !update.notifications.is_empty())
@@ -295,8 +303,8 @@ impl Changes {
 
     /// Returns the keys whose own records show whether another host has sent their notifications.
     pub(crate) fn keys_to_read_again(&self) -> impl Iterator<Item = &Key> {
-        self.to_send()
-            .filter(|update| update.is_recorded_with_job())
+        self.updates_to_send()
+            .filter(|update| update.is_tracked_in_job_records())
             .map(|update| &update.key)
     }
 }

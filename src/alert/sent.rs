@@ -20,15 +20,15 @@ pub(super) enum Sent {
 }
 
 impl Sent {
-    pub(super) fn of(entry: &LedgerEntry) -> Self {
+    pub(super) fn from_entry(entry: &LedgerEntry) -> Self {
         let Some((name, sent_as)) = entry.last_sent() else {
             return Self::Nothing;
         };
-        let kind = DiagnosisKind::named(name);
+        let kind = DiagnosisKind::from_name(name);
         match sent_as {
             SentAs::Usual => Self::Firing(kind),
             SentAs::Restore(_) => Self::Restore(kind),
-            SentAs::Downgraded if kind.is_some_and(|it| it.policy().may_be_warning) => {
+            SentAs::Downgraded if kind.is_some_and(|kind| kind.policy().may_be_warning) => {
                 Self::Warning(kind)
             }
             SentAs::Downgraded => Self::Maintenance(kind),
@@ -38,7 +38,10 @@ impl Sent {
     pub(super) fn kind(self) -> Option<DiagnosisKind> {
         match self {
             Self::Nothing => None,
-            Self::Maintenance(it) | Self::Restore(it) | Self::Warning(it) | Self::Firing(it) => it,
+            Self::Maintenance(kind)
+            | Self::Restore(kind)
+            | Self::Warning(kind)
+            | Self::Firing(kind) => kind,
         }
     }
 

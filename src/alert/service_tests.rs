@@ -12,7 +12,7 @@ use crate::lock::{
     Acquired, Claimant, End, Grant, Key, Kind, Now, Owner, Request, Revive, SERVICE_SLOT, Terms,
     Token, Ttl,
 };
-use crate::records::{self, LedgerEntry, PROVEN, Service, ServiceEnd, ServiceReport, Uptime};
+use crate::records::{self, LedgerEntry, MIN_UPTIME, Service, ServiceEnd, ServiceReport, Uptime};
 use crate::schedule;
 use crate::system::moment::HostTime;
 
@@ -127,7 +127,7 @@ impl Fleet {
             "stopped by SIGTERM" => ServiceEnd::Stopped { after: lasted },
             _ => ServiceEnd::Failed,
         };
-        report.is_proven = Uptime { lasted, end }.counts();
+        report.is_proven = Uptime { lasted, end }.counts_as_up();
         report.end = Some(how.into());
         report.apply(&mut self.rows, now);
     }
@@ -206,7 +206,7 @@ impl Fleet {
             if run.age.as_secs() % (self.ttl / 3).as_secs() < STEP.as_secs() {
                 rules::renew(&mut self.rows, &run.grant, ttl, Revive::Allowed, now);
             }
-            if run.age.as_secs() % PROVEN.as_secs() == 0
+            if run.age.as_secs() % MIN_UPTIME.as_secs() == 0
                 && let Some(report) = &mut run.report
             {
                 report.is_proven = true;
@@ -229,7 +229,7 @@ impl Fleet {
             now: now.store_time().taken_as_host_time(),
             ..overview_of(&history)
         };
-        overview.judge();
+        overview.diagnose_all();
         overview
     }
 

@@ -6,7 +6,7 @@ use anyhow::Error;
 
 use super::memory::Causes;
 use super::sent::Sent;
-use super::update::follow_incident;
+use super::update::advance_incident;
 use super::*;
 use crate::health::tests::overview_of;
 use crate::lock::rules::Rows;
@@ -29,7 +29,7 @@ impl Recipient {
         self.minute += minutes;
         let now = StoreTime::EPOCH + Duration::from_secs(60 * self.minute);
         let key = Key::from_store("k".into());
-        let update = follow_incident(
+        let update = advance_incident(
             &overview_of(&[("k", events)]),
             &key,
             &self.entry,
@@ -122,7 +122,7 @@ fn a_reminder_does_not_turn_a_critical_incident_into_a_warning() {
         recipient.after(24 * 60, "stopped 2h, stopped 1h"),
         "still FAILING"
     );
-    assert!(Sent::of(&recipient.entry).is_critical());
+    assert!(Sent::from_entry(&recipient.entry).is_critical());
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn a_slow_run_is_recorded_as_stuck_for_earlier_versions() {
     assert_eq!(recipient.after(5, WELL), "recovered from LATE");
 
     let mut recipient = Recipient::default();
-    recipient.entry.open("STUCK", StoreTime::EPOCH);
+    recipient.entry.open_incident_as("STUCK", StoreTime::EPOCH);
     assert_eq!(
         recipient.after(5, "ok 5d, long 4d, ok 3d, ok 2d, held 5h"),
         ""
@@ -290,7 +290,9 @@ fn a_job_has_not_recovered_while_it_is_merely_due() {
 #[test]
 fn a_late_job_is_critical_although_a_mismatch_has_been_sent() {
     let mut recipient = Recipient::default();
-    recipient.entry.open("MISMATCH", StoreTime::EPOCH);
+    recipient
+        .entry
+        .open_incident_as("MISMATCH", StoreTime::EPOCH);
     assert_eq!(
         recipient.after(5, "daily, ok 3d, refused 1h"),
         "LATE Critical"
@@ -303,7 +305,9 @@ fn an_earlier_version_that_calls_a_rescheduled_job_not_tried_is_not_contradicted
     let rescheduled = format!("{FAILED}, rescheduled 10m");
     let after_not_tried = |events: &str| {
         let mut recipient = Recipient::default();
-        recipient.entry.open("NOT TRIED", StoreTime::EPOCH);
+        recipient
+            .entry
+            .open_incident_as("NOT TRIED", StoreTime::EPOCH);
         recipient.after(5, events)
     };
     assert_eq!(after_not_tried(FAILED), "FAILING Critical");
@@ -339,8 +343,8 @@ struct Host {
 }
 
 impl Effects for Host {
-    fn deliver(&mut self, report: &Report<'_>) -> Result<(), Error> {
-        self.has_sent_store_up |= matches!(report, Report::Changes(Some(_), _));
+    fn deliver(&mut self, report: &AlertReport<'_>) -> Result<(), Error> {
+        self.has_sent_store_up |= matches!(report, AlertReport::Changes(Some(_), _));
         Ok(())
     }
 
@@ -364,7 +368,7 @@ fn only_a_write_ends_an_outage() {
         let overview = overview_of(&[]);
         let reading = Reading::Keys {
             overview: &overview,
-            stored: StoredLedger::of(&[Rows::new()], StoreTime::EPOCH),
+            stored: StoredLedger::from_copies(&[Rows::new()], StoreTime::EPOCH),
             in_use: &[],
         };
         let plan = round.plan(reading, HostTime::EPOCH);

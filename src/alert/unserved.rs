@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use super::incident::REMINDER;
+use super::incident::REMINDER_INTERVAL;
 use super::notification::{Alert, KeyUpdate, Notification};
-use crate::health::{Diagnosis, DiagnosisKind, Facts, REMEMBERED, is_recent};
+use crate::health::{Diagnosis, DiagnosisKind, Facts, PAST_TROUBLE_RETENTION, is_recent};
 use crate::lock::{Ends, Entry, Query};
 use crate::masking::shown_command;
-use crate::output::sentences::missed_times;
+use crate::output::sentences::format_missed_times;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
 
@@ -16,19 +16,19 @@ use crate::system::moment::StoreTime;
 const RUNS_MAX: u32 = 1000;
 
 /// The due times of a daily job are this far apart when the clocks go forward.
-const SHORTEST_DAY: Duration = REMINDER.saturating_sub(Duration::from_secs(3600));
+const SHORTEST_DAY: Duration = REMINDER_INTERVAL.saturating_sub(Duration::from_secs(3600));
 
-pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>) {
+pub(super) fn add_notifications(update: &mut KeyUpdate, facts: Facts<'_>) {
     if facts.schedule.is_none() {
-        update.entry.set_last_unserved(None);
+        update.entry.set_last_unserved_due(None);
         return;
     }
 
     let entry = &update.entry;
-    let found =
-        settled_by_other_command(facts, entry).or_else(|| skipped_by_long_run(facts, entry));
+    let found = due_covered_by_other_command(facts, entry)
+        .or_else(|| due_skipped_by_long_run(facts, entry));
     if let Some((due, diagnosis)) = found {
-        update.entry.set_last_unserved(Some(due));
+        update.entry.set_last_unserved_due(Some(due));
         let notification = Notification::Missed(Alert::new(diagnosis));
         update.notifications.push(notification);
     }
@@ -36,7 +36,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>) {
 
 /// Returns the history query that shows whether another command's success hides a lost due time, or
 /// `None` if there is nothing to check.
-pub(super) fn runs_to_read(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Query> {
+pub(super) fn history_query(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Query> {
     let from = unexplained_since(facts, entry)?;
     Some(Query {
         since: Some(facts.schedule?.job.now.since(from)),
@@ -53,16 +53,16 @@ fn unexplained_since(facts: Facts<'_>, entry: &LedgerEntry) -> Option<StoreTime>
         return None;
     }
 
-    let last_sent = entry.last_unserved().unwrap_or_default();
+    let last_sent = entry.last_unserved_due().unwrap_or_default();
     let from = schedule.accounted_until()?.max(last_sent);
-    let last_due = schedule.settled_after(from)?.last;
+    let last_due = schedule.due_times_covered_after(from)?.last;
     if last_due.since(last_sent) < SHORTEST_DAY || !is_recent(last_due, schedule) {
         return None;
     }
     Some(from)
 }
 
-fn settled_by_other_command(
+fn due_covered_by_other_command(
     facts: Facts<'_>,
     entry: &LedgerEntry,
 ) -> Option<(StoreTime, Diagnosis)> {
@@ -72,7 +72,7 @@ fn settled_by_other_command(
 
     let last_success = runs.iter().rfind(|run| run.succeeded())?;
     let other = &last_success.claimant;
-    let is_unscheduled = last_success.grant.token > job.records.last_ended();
+    let is_unscheduled = last_success.grant.token > job.records.last_ended_token();
     // A lease of `dblock acquire` or of the library may have no command to compare.
     if !is_unscheduled || other.command.is_empty() || !job.is_other_command(other) {
         return None;
@@ -86,18 +86,20 @@ fn settled_by_other_command(
         return None;
     }
 
-    let mut served = runs.iter().rfind(|run| job.is_served_by(run));
+    let mut served = runs
+        .iter()
+        .rfind(|run| job.is_own_success_or_resolution(run));
     if served.is_none() && runs.len() == RUNS_MAX as usize {
         // Before the oldest entry that was read, the job may have succeeded too.
         served = runs.first();
     }
     let served_at = served.and_then(Entry::end_time).unwrap_or_default();
     let from = unexplained_since(facts, entry)?.max(served_at);
-    let missed = schedule.settled_after(from)?;
+    let missed = schedule.due_times_covered_after(from)?;
 
     let headline = format!(
         "the job itself had no success {}; another command has succeeded under its key: {}",
-        missed_times(missed, facts.now),
+        format_missed_times(missed, facts.now),
         shown_command(&other.command)
     );
     let step = "unless that command has done its work, check why the job does not run";
@@ -105,20 +107,23 @@ fn settled_by_other_command(
     Some((missed.last, diagnosis))
 }
 
-fn skipped_by_long_run(facts: Facts<'_>, entry: &LedgerEntry) -> Option<(StoreTime, Diagnosis)> {
+fn due_skipped_by_long_run(
+    facts: Facts<'_>,
+    entry: &LedgerEntry,
+) -> Option<(StoreTime, Diagnosis)> {
     let schedule = facts.schedule?;
     let is_idle = !facts.is_held() && facts.waiters.is_empty();
     let due = schedule.skipped_due_time(is_idle)?;
-    let last_sent = entry.last_unserved().unwrap_or_default();
-    if due.since(last_sent) < REMEMBERED || !is_recent(due, schedule) {
+    let last_sent = entry.last_unserved_due().unwrap_or_default();
+    if due.since(last_sent) < PAST_TROUBLE_RETENTION || !is_recent(due, schedule) {
         return None;
     }
 
     let headline = format!(
         "the run due at {} was skipped, because the previous run lasted until {}. This is reported \
          at most once a week",
-        facts.time(due),
-        facts.time(schedule.overrun()?.ended)
+        facts.format_time(due),
+        facts.format_time(schedule.overrun()?.ended)
     );
     let step = "make the job faster, or start it less often; if such long runs are normal, give it \
                 a --timeout that allows for them";

@@ -34,14 +34,18 @@ pub(super) fn updates_for(
     for key in keys.into_iter().filter(|key| is_job(key)) {
         let facts = overview.facts(key);
         let stored = known.get(key).cloned().unwrap_or_default();
-        let mut before = memory.incidents.recall(facts, stored);
+        let mut before = memory.incidents.reopen_if_forgotten(facts, stored);
         // A host of version 0.2.4 drops this time from the ledger, and the warning would be sent again.
-        before.set_last_unserved(before.last_unserved().max(memory.last_unserved(key)));
+        before.set_last_unserved_due(
+            before
+                .last_unserved_due()
+                .max(memory.last_unserved_due(key)),
+        );
 
         let causes = memory.causes(facts, &before);
-        let mut update = follow_incident(overview, key, &before, causes, now);
-        unserved::add_to(&mut update, facts);
-        restarts::add_to(&mut update, facts, recipient);
+        let mut update = advance_incident(overview, key, &before, causes, now);
+        unserved::add_notifications(&mut update, facts);
+        restarts::add_notifications(&mut update, facts, recipient);
         add_suspicion(&mut update, facts, recipient);
 
         if update.entry != before || !update.notifications.is_empty() || update.has_unnoted_block {
@@ -65,7 +69,7 @@ fn add_suspicion(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) {
         && let Some(suspicion) = state.advice().suspicion()
         && suspicion.is_unsent_to(recipient)
     {
-        let (problem, step) = mismatch::suspicion(suspicion);
+        let (problem, step) = mismatch::describe_suspicion(suspicion);
         update
             .notifications
             .push(Notification::Suspected { problem, step });
@@ -73,7 +77,7 @@ fn add_suspicion(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) {
 }
 
 /// Runs the stages whose state is in the ledger: the incident, and then the missed due times.
-pub(super) fn follow_incident(
+pub(super) fn advance_incident(
     overview: &Overview,
     key: &Key,
     before: &LedgerEntry,
@@ -97,7 +101,7 @@ pub(super) fn follow_incident(
     // sent afterwards, because it may join a notification that `advance` adds.
     let gap = NewGap::observe(&mut incident);
     let condition =
-        KeyCondition::of(overview, key, causes).unless_next_start_is_near(incident.facts);
+        KeyCondition::evaluate(overview, key, causes).defer_if_next_start_is_near(incident.facts);
     incident.advance(condition, gap.is_some());
     let last_miss = gap.and_then(|gap| gap.notify(&mut incident));
 
@@ -115,17 +119,17 @@ pub(super) fn follow_incident(
     let begun_or_ended = incident
         .notifications
         .iter()
-        .find_map(Notification::begins_or_ends);
+        .find_map(Notification::kind_opened_or_closed);
     let entry_before_delivery = begun_or_ended.map(|diagnosis| {
         let mut entry = before.clone();
-        entry.set_unconfirmed(Some(diagnosis));
+        entry.set_unconfirmed_kind(Some(diagnosis));
         entry
     });
 
     KeyUpdate {
         key: key.clone(),
         entry_before_delivery,
-        entry: incident.entry.tidied(),
+        entry: incident.entry.without_stale_time(),
         last_miss,
         last_restart: None,
         has_unnoted_block: legacy::has_unnoted_block(incident.facts),
@@ -139,7 +143,7 @@ pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverit
     if !is_job(key) {
         return None;
     }
-    KeyCondition::of(overview, key, Causes::default()).severity()
+    KeyCondition::evaluate(overview, key, Causes::default()).severity()
 }
 
 /// Excludes the keys of ledgers. A host that dies during a delivery leaves a lease there, which

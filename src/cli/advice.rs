@@ -126,18 +126,18 @@ const INTENTS: &[Intent] = &[
 const TEST_ALERT: &str = "Send a test alert";
 
 /// The commands that do no harm to somebody who has meant another one.
-const HARMLESS: &str = "status history metrics check doctor config show completions help";
+const HARMLESS_COMMANDS: &str = "status history metrics check doctor config show completions help";
 
 /// Returns the answer to a word that is no command.
-fn answer_to(word: &str) -> Option<String> {
+fn advice_on_unknown_command(word: &str) -> Option<String> {
     let Intent { answer, task, .. } = INTENTS.iter().find(|intent| intent.has_word(word))?;
     Some(match task {
-        Some(task) => with_task(answer, task),
+        Some(task) => with_task_reference(answer, task),
         None => (*answer).to_owned(),
     })
 }
 
-fn with_task(answer: &str, task: &str) -> String {
+fn with_task_reference(answer: &str, task: &str) -> String {
     format!("{answer}; see \"{task}\" in {}", guide!("tasks"))
 }
 
@@ -154,7 +154,7 @@ pub(crate) fn resembles(word: &str, known: &str) -> bool {
 /// Returns whether a command that is spelt like a word may be suggested for it. One that changes
 /// something has to be a plain typo away: `retry` resembles `retire`, which does the opposite.
 pub(crate) fn may_be_suggested(command: &str, word: &str) -> bool {
-    if HARMLESS.split(' ').any(|name| name == command) {
+    if HARMLESS_COMMANDS.split(' ').any(|name| name == command) {
         return resembles(word, command);
     }
     strsim::damerau_levenshtein(command, &word.to_lowercase()) <= 1 + command.len() / 8
@@ -164,8 +164,8 @@ pub(crate) fn may_be_suggested(command: &str, word: &str) -> bool {
 /// the subcommand, if one was given.
 #[must_use]
 pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
-    let argument = context(error, ContextKind::InvalidArg);
-    let value = context(error, ContextKind::InvalidValue);
+    let argument = error_detail(error, ContextKind::InvalidArg);
+    let value = error_detail(error, ContextKind::InvalidValue);
     let takes_duration = DURATION_NAMES
         .iter()
         .any(|name| argument.contains(&format!("<{name}>")));
@@ -173,7 +173,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
     let advice = match (error.kind(), command) {
         (ErrorKind::InvalidSubcommand, "config") => "'config show' prints the settings".to_owned(),
         (ErrorKind::InvalidSubcommand, _) => {
-            answer_to(context(error, ContextKind::InvalidSubcommand))?
+            advice_on_unknown_command(error_detail(error, ContextKind::InvalidSubcommand))?
         }
         (ErrorKind::ValueValidation, _)
             if argument.starts_with("--wait")
@@ -192,18 +192,20 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "'crontab --install --undo' takes the locks off again".to_owned()
         }
         (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
-            with_task("let a job fail on purpose", TEST_ALERT)
+            with_task_reference("let a job fail on purpose", TEST_ALERT)
         }
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()
         }
-        (ErrorKind::MissingRequiredArgument, "run") if lacks(error, "--key") => {
+        (ErrorKind::MissingRequiredArgument, "run") if is_missing_option(error, "--key") => {
             "the key goes after --key: dblock run --key KEY -- COMMAND".to_owned()
         }
-        (ErrorKind::MissingRequiredArgument, "check") if lacks(error, "--owner") => {
+        (ErrorKind::MissingRequiredArgument, "check") if is_missing_option(error, "--owner") => {
             "'dblock status KEY' shows who holds a key".to_owned()
         }
-        (ErrorKind::MissingRequiredArgument, "release" | "renew") if lacks(error, "--owner") => {
+        (ErrorKind::MissingRequiredArgument, "release" | "renew")
+            if is_missing_option(error, "--owner") =>
+        {
             "'dblock acquire' prints the owner id; 'dblock force-release KEY' does not need one"
                 .to_owned()
         }
@@ -213,7 +215,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
 }
 
 /// Returns a detail of an error, such as the refused value, or an empty text.
-fn context(error: &clap::Error, kind: ContextKind) -> &str {
+fn error_detail(error: &clap::Error, kind: ContextKind) -> &str {
     match error.get(kind) {
         Some(ContextValue::String(text)) => text,
         _ => "",
@@ -221,7 +223,7 @@ fn context(error: &clap::Error, kind: ContextKind) -> &str {
 }
 
 /// Returns whether an option is among the missing arguments that an error lists.
-fn lacks(error: &clap::Error, option: &str) -> bool {
+fn is_missing_option(error: &clap::Error, option: &str) -> bool {
     match error.get(ContextKind::InvalidArg) {
         Some(ContextValue::Strings(missing)) => missing.iter().any(|name| name.starts_with(option)),
         _ => false,

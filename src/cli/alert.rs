@@ -9,7 +9,7 @@ use super::StoreArgs;
 #[derive(Debug, Args)]
 pub(crate) struct AlertArgs {
     /// Give the message to this shell command instead: as text on standard input, and as JSON in $DBLOCK_JSON_FILE
-    #[arg(long, value_name = "CMD", value_parser = command_line)]
+    #[arg(long, value_name = "CMD", value_parser = parse_nonempty_command)]
     pub command: Option<OsString>,
     /// Watch only keys that match; * matches any text, and ? any character
     #[arg(long, value_name = "PATTERN")]
@@ -22,7 +22,7 @@ pub(crate) struct AlertArgs {
 }
 
 /// Refuses an empty command: it always succeeds, so every message would count as delivered.
-fn command_line(text: &str) -> Result<OsString, &'static str> {
+fn parse_nonempty_command(text: &str) -> Result<OsString, &'static str> {
     if text.trim().is_empty() {
         return Err("must not be empty");
     }

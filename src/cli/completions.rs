@@ -12,8 +12,8 @@ const COMPLETED_OTHERWISE: [&str; 3] = ["CMD", "COMMAND", "KEY"];
 /// Returns the completion script for a shell.
 #[must_use]
 pub fn completions(shell: Shell) -> String {
-    let mut dblock = with_hints(super::command());
-    let options_with_value = options_with_value(&dblock);
+    let mut dblock = with_value_hints(super::command());
+    let options_with_value = value_options_pattern(&dblock);
 
     let mut bytes = Vec::new();
     clap_complete::generate(shell, &mut dblock, "dblock", &mut bytes);
@@ -50,9 +50,9 @@ fn with_zsh_keys(script: &str) -> String {
 }
 
 /// Marks each value that is no file, because a shell offers file names for any other.
-fn with_hints(mut command: Command) -> Command {
+fn with_value_hints(mut command: Command) -> Command {
     for inner in command.get_subcommands_mut() {
-        *inner = with_hints(mem::take(inner));
+        *inner = with_value_hints(mem::take(inner));
     }
 
     command.mut_args(|argument| {
@@ -68,7 +68,7 @@ fn with_hints(mut command: Command) -> Command {
 }
 
 /// Returns a pattern for the options whose value is the next word. After any other, a key may follow.
-fn options_with_value(dblock: &Command) -> String {
+fn value_options_pattern(dblock: &Command) -> String {
     let options = dblock
         .get_subcommands()
         .flat_map(Command::get_arguments)
@@ -79,8 +79,8 @@ fn options_with_value(dblock: &Command) -> String {
         if let Some(name) = option.get_long() {
             names.insert(format!("--{name}"));
         }
-        if let Some(letter) = option.get_short() {
-            names.insert(format!("-{letter}"));
+        if let Some(c) = option.get_short() {
+            names.insert(format!("-{c}"));
         }
     }
     Vec::from_iter(names).join(" | ")

@@ -29,7 +29,7 @@ pub(crate) struct CrontabArgs {
     #[arg(long)]
     pub declare: bool,
     /// Begin each new key with this, so that two groups of hosts can share a store
-    #[arg(long, value_name = "TEXT", value_parser = prefix)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_prefix)]
     pub prefix: Option<String>,
     /// Kind of crontab; default: detected from its location and contents
     #[arg(long, value_name = "KIND", value_enum)]
@@ -49,7 +49,7 @@ pub(crate) enum CrontabFormat {
 }
 
 /// Returns the prefix with a separator at its end.
-fn prefix(text: &str) -> Result<String, &'static str> {
+fn parse_prefix(text: &str) -> Result<String, &'static str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:".contains(c);
     let begins_well = text.starts_with(|c: char| c.is_ascii_alphanumeric());
     if !begins_well || !text.chars().all(is_plain) || text.len() > 100 {

@@ -3,7 +3,7 @@
 use jiff::{Timestamp, tz::TimeZone};
 
 use super::{Since, values};
-use crate::durations::{duration, retention};
+use crate::durations::{duration, parse_retention};
 use crate::fuzz;
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::HostTime;
@@ -15,11 +15,11 @@ const NOW: i64 = 1_800_000_000_000;
 fn durations() {
     let samples = ["10s", "1m 30s", "1.5h", "90", "2mo", "1s 500ms 500ms"];
     fuzz::text(5000, &samples, "ns|ms|d|w|y|M|:|,|forever", |text| {
-        values::ttl(text).ok();
-        retention(text).ok();
-        let read = duration(text).inspect(|length| {
-            let written = format!("{}s {}ns", length.as_secs(), length.subsec_nanos());
-            assert_eq!(duration(&written), Ok(*length));
+        values::parse_ttl(text).ok();
+        parse_retention(text).ok();
+        let read = duration(text).inspect(|parsed| {
+            let written = format!("{}s {}ns", parsed.as_secs(), parsed.subsec_nanos());
+            assert_eq!(duration(&written), Ok(*parsed));
         });
         read.is_ok()
     });
@@ -42,7 +42,7 @@ fn dates() {
             let now = Timestamp::from_millisecond(NOW).expect("a time");
             let now = now.to_zoned_datetime(TimeZone::UTC);
             text.parse()
-                .is_ok_and(|since: Since| since.moment(&now).is_some())
+                .is_ok_and(|since: Since| since.to_unix_millis(&now).is_some())
         },
     );
 }
@@ -62,13 +62,13 @@ fn schedules() {
         &samples,
         "*|/|,|;|?|#5|L|W|+|@reboot|TZ=|~|H|..|:",
         |text| {
-            let every = super::every(text);
+            let every = super::parse_every(text);
             if let Ok(Every::Calendar(calendar)) = &every {
                 let again: crate::schedule::Calendar =
                     calendar.to_string().parse().expect("its own text");
                 assert_eq!(again.to_string(), calendar.to_string());
                 let now = HostTime::from_unix_millis(NOW);
-                assert!(calendar.last(now) <= now && now < calendar.next(now));
+                assert!(calendar.last_at_or_before(now) <= now && now < calendar.next_after(now));
             }
             every
                 .map(|every| ScheduledStart::new(every, NOW).period())

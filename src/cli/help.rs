@@ -89,7 +89,7 @@ const RUN_OPTION_GROUPS: &[(&str, &str)] = &[
 ];
 
 /// The number of lines of its examples that `dblock run -h` shows, with the heading.
-const SHORT_EXAMPLES: usize = 8;
+const SHORT_EXAMPLE_LINES: usize = 8;
 
 /// The width of the lists that are laid out here. clap wraps its own to fit the terminal.
 const LIST_WIDTH: usize = 80;
@@ -126,7 +126,7 @@ const FIRST_STEPS: &str = "  \
   dblock run --service --key worker --ttl 2m -- /opt/worker";
 
 /// Returns whether an option belongs to the topic `connection`.
-pub(crate) fn is_connection(option: &Arg) -> bool {
+pub(crate) fn is_connection_option(option: &Arg) -> bool {
     matches!(option.get_help_heading(), Some("Store" | "MySQL" | "TLS"))
 }
 
@@ -139,7 +139,7 @@ pub fn with_help(mut command: Command) -> Command {
         command = command.mut_subcommand(*name, |sub| {
             let sub = sub.help_template(TEMPLATE);
             if *name == "run" {
-                in_two_layers(sub)
+                with_short_and_long_help(sub)
             } else {
                 with_examples(sub, page)
             }
@@ -157,22 +157,22 @@ pub fn with_help(mut command: Command) -> Command {
 fn with_examples(command: Command, page: &str) -> Command {
     command
         .mut_args(|arg| {
-            let is_hidden = is_connection(&arg);
+            let is_hidden = is_connection_option(&arg);
             arg.hide_short_help(is_hidden).hide_long_help(is_hidden)
         })
-        .before_help(examples(page).join("\n"))
+        .before_help(example_lines(page).join("\n"))
         .after_help(CONNECTION)
 }
 
 /// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on. The
 /// lists are laid out here, because clap's long form takes four lines or more for each option.
-fn in_two_layers(run: Command) -> Command {
+fn with_short_and_long_help(run: Command) -> Command {
     // clap's own text refers to `--help`, which is the only place that lists this option.
     let run = run.mut_args(|option| match option.get_long() {
         Some("help") => option.help("Print this help; -h prints a summary"),
         _ => option,
     });
-    let examples = examples(RUN_PAGE);
+    let examples = example_lines(RUN_PAGE);
     let short_help = format!(
         "{}{CONNECTION}\n\
          All options, the job's variables and the exit statuses: 'dblock run --help'",
@@ -182,12 +182,12 @@ fn in_two_layers(run: Command) -> Command {
         "{}Variables of the job:\n{}\nExit status:\n{}\n{OTHER_STATUSES}\n\
          More about each option, hooks and signals: 'man dblock-run'",
         grouped_options(&run),
-        job_variables(),
-        run_statuses(),
+        job_variables_help(),
+        run_statuses_help(),
     );
 
     run.help_template(TEMPLATE.replace("\n\n{all-args}", ""))
-        .before_help(examples[..SHORT_EXAMPLES].join("\n"))
+        .before_help(examples[..SHORT_EXAMPLE_LINES].join("\n"))
         .before_long_help(examples.join("\n"))
         .after_help(short_help)
         .after_long_help(long_help)
@@ -233,7 +233,7 @@ fn option_list(title: &str, options: &[&Arg]) -> String {
     let terms: Vec<_> = options
         .iter()
         .map(|option| match option.get_short() {
-            Some(letter) => format!("-{letter}, {option}"),
+            Some(c) => format!("-{c}, {option}"),
             None => format!("    {option}"),
         })
         .collect();
@@ -241,13 +241,13 @@ fn option_list(title: &str, options: &[&Arg]) -> String {
 
     let mut list = format!("{title}:\n");
     for (term, option) in terms.iter().zip(options) {
-        list += &entry(term, width, &summary(option));
+        list += &format_list_entry(term, width, &option_summary(option));
     }
     list + "\n"
 }
 
 /// Returns the first paragraph of an option's help, with its values and its default.
-fn summary(option: &Arg) -> String {
+fn option_summary(option: &Arg) -> String {
     let mut text = option
         .get_help()
         .map(ToString::to_string)
@@ -279,15 +279,15 @@ fn grouped_commands(dblock: &Command) -> String {
         list += &format!("{title}:\n");
         for command in names.iter().filter_map(|name| dblock.find_subcommand(name)) {
             let about = command.get_about().map(ToString::to_string);
-            list += &entry(command.get_name(), width, &about.unwrap_or_default());
+            list += &format_list_entry(command.get_name(), width, &about.unwrap_or_default());
         }
         list += "\n";
     }
     list
 }
 
-fn job_variables() -> String {
-    let variables: Vec<_> = section(RUN_PAGE, "JOB ENVIRONMENT")
+fn job_variables_help() -> String {
+    let variables: Vec<_> = man_section_lines(RUN_PAGE, "JOB ENVIRONMENT")
         .filter_map(|line| line.split_once(":: "))
         .collect();
     let width = variables
@@ -299,20 +299,20 @@ fn job_variables() -> String {
     let mut list = String::new();
     for (name, text) in variables {
         // In a man page's source, asterisks mark bold text.
-        list += &entry(name, width, &text.replace('*', ""));
+        list += &format_list_entry(name, width, &text.replace('*', ""));
     }
     list
 }
 
-fn run_statuses() -> String {
-    section(STATUSES, "run")
+fn run_statuses_help() -> String {
+    man_section_lines(STATUSES, "run")
         .filter_map(|line| line.split_once(":: "))
-        .map(|(code, meaning)| entry(code, "255".len(), meaning))
+        .map(|(code, meaning)| format_list_entry(code, "255".len(), meaning))
         .collect()
 }
 
 /// Returns an entry of a list: a term padded to `width`, and its text wrapped beside it.
-fn entry(term: &str, width: usize, text: &str) -> String {
+fn format_list_entry(term: &str, width: usize, text: &str) -> String {
     let mut lines = String::new();
     let mut line = format!("  {term:width$} ");
     let indent = line.len();
@@ -327,7 +327,7 @@ fn entry(term: &str, width: usize, text: &str) -> String {
 }
 
 /// Returns the lines of a section of a man page, as it is written in `man/sections`.
-fn section<'a>(page: &'a str, title: &'a str) -> impl Iterator<Item = &'a str> {
+fn man_section_lines<'a>(page: &'a str, title: &'a str) -> impl Iterator<Item = &'a str> {
     page.lines()
         .skip_while(move |line| line.strip_prefix("# ") != Some(title))
         .skip(1)
@@ -335,9 +335,9 @@ fn section<'a>(page: &'a str, title: &'a str) -> impl Iterator<Item = &'a str> {
 }
 
 /// Returns the lines of a man page's examples, with a heading.
-fn examples(page: &str) -> Vec<String> {
+fn example_lines(page: &str) -> Vec<String> {
     let mut lines = vec!["Examples:".to_owned()];
-    for line in section(page, "EXAMPLES") {
+    for line in man_section_lines(page, "EXAMPLES") {
         match line.strip_prefix("$ ") {
             Some(code) => lines.push(format!("    {code}")),
             None => lines.push(format!("  {line}")),
@@ -453,7 +453,7 @@ mod tests {
             let text = EXAMPLES
                 .iter()
                 .find(|(name, _)| *name == command.get_name());
-            let shown = text.map(|(_, text)| examples(text).join("\n"));
+            let shown = text.map(|(_, text)| example_lines(text).join("\n"));
             let shown = shown.unwrap_or_default();
             assert_eq!(shown.contains("\n    "), connects, "{command}: {shown}");
         }

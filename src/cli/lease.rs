@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::values::{exit_status, key, slots, ttl, up_to_a_month, up_to_a_year};
+use super::values::{
+    parse_exit_status, parse_key, parse_slots, parse_ttl, parse_up_to_a_month, parse_up_to_a_year,
+};
 use super::{KeyArgs, StoreArgs};
 use crate::durations::duration;
 use crate::exit::Status;
@@ -15,10 +17,10 @@ use crate::lock::{Key, Owner, Ttl};
 #[command(next_help_heading = "Lock")]
 pub struct LockArgs {
     /// Lock key: 1 to 255 bytes of UTF-8
-    #[arg(short, long, value_name = "KEY", value_parser = key)]
+    #[arg(short, long, value_name = "KEY", value_parser = parse_key)]
     pub key: Key,
     /// Length of the lease, 1s to 30d; a bare number is seconds
-    #[arg(short, long, value_name = "D", default_value = "30s", value_parser = ttl)]
+    #[arg(short, long, value_name = "D", default_value = "30s", value_parser = parse_ttl)]
     pub ttl: Ttl,
     /// Give up at once if the key is busy; the default except with --once or --service; an error with --every
     #[arg(short, long, conflicts_with = "wait")]
@@ -30,22 +32,22 @@ pub struct LockArgs {
     #[arg(short, long, value_name = "D", num_args = 0..=1, value_parser = duration)]
     pub wait: Option<Option<Duration>>,
     /// Exit status if the key is busy
-    #[arg(short = 'E', long, value_name = "N", default_value_t = Status::Busy.code(), value_parser = exit_status)]
+    #[arg(short = 'E', long, value_name = "N", default_value_t = Status::Busy.code(), value_parser = parse_exit_status)]
     pub busy_exit: u8,
     /// Allow N holders at once; all users of the key must pass the same N
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = slots)]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse_slots)]
     pub slots: u16,
     /// With --slots, use only the slot that VALUE hashes to
     #[arg(long, value_name = "VALUE", requires = "slots")]
     pub slot_by: Option<String>,
     /// Keep the key unavailable for at least D after acquiring it, even if the job ends sooner
-    #[arg(long, value_name = "D", default_value = "0s", value_parser = up_to_a_month)]
+    #[arg(long, value_name = "D", default_value = "0s", value_parser = parse_up_to_a_month)]
     pub at_least: Duration,
     /// Skip the job if a run with this option began less than D ago and succeeded
-    #[arg(long, value_name = "D", value_parser = up_to_a_year)]
+    #[arg(long, value_name = "D", value_parser = parse_up_to_a_year)]
     pub once_per: Option<Duration>,
     /// If the lease is lost, keep the key unavailable for a further D
-    #[arg(long, value_name = "D", default_value = "0s", value_parser = up_to_a_month)]
+    #[arg(long, value_name = "D", default_value = "0s", value_parser = parse_up_to_a_month)]
     pub lock_delay: Duration,
     /// How to wait for a busy key
     #[arg(long, value_name = "HOW", value_enum, default_value_t = WakeArg::Auto)]
@@ -76,7 +78,7 @@ pub(crate) struct AcquireOptions {
     #[arg(long, help_heading = "Lock", conflicts_with_all = ["once_per", "slots", "slot_by"])]
     pub shared: bool,
     /// Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$
-    #[arg(long, value_name = "PID", value_parser = process_id, help_heading = "Lock")]
+    #[arg(long, value_name = "PID", value_parser = parse_pid, help_heading = "Lock")]
     pub while_pid: Option<i32>,
     /// With --while-pid, run CMD with /bin/sh instead of sending SIGTERM, for at most 10s
     #[arg(
@@ -89,7 +91,7 @@ pub(crate) struct AcquireOptions {
 }
 
 /// To kill(2), zero and negative numbers mean groups of processes.
-fn process_id(text: &str) -> Result<i32, &'static str> {
+fn parse_pid(text: &str) -> Result<i32, &'static str> {
     match text.parse() {
         Ok(pid) if pid > 0 => Ok(pid),
         _ => Err("must be the id of a process, such as $$ in a script"),
@@ -110,7 +112,7 @@ pub struct RenewArgs {
     #[command(flatten)]
     pub lease: LeaseArgs,
     /// New length of the lease, counted from now, 1s to 30d; default: its previous length
-    #[arg(short, long, value_name = "D", value_parser = ttl)]
+    #[arg(short, long, value_name = "D", value_parser = parse_ttl)]
     pub ttl: Option<Ttl>,
     #[command(flatten)]
     pub store: StoreArgs,
@@ -127,10 +129,10 @@ pub struct ReleaseArgs {
 #[derive(Debug, Args)]
 pub struct CheckArgs {
     /// Lock key; default: the enclosing job's key
-    #[arg(value_name = "KEY", value_parser = key, requires = "owner", group = "any_key")]
+    #[arg(value_name = "KEY", value_parser = parse_key, requires = "owner", group = "any_key")]
     pub key: Option<Key>,
     /// Same as the KEY argument
-    #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = key,
+    #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = parse_key,
         requires = "owner", group = "any_key")]
     pub key_option: Option<Key>,
     /// Owner id; default: the enclosing job's owner id

@@ -6,17 +6,17 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
 use super::StoreArgs;
-use super::values::{key, ttl, up_to_a_month, up_to_a_year};
-use crate::durations::retention;
+use super::values::{parse_key, parse_ttl, parse_up_to_a_month, parse_up_to_a_year};
+use crate::durations::parse_retention;
 use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Args)]
 pub struct ForceReleaseArgs {
     /// Lock key; optional with --host
-    #[arg(value_name = "KEY", value_parser = key, required_unless_present_any = ["key_option", "host"])]
+    #[arg(value_name = "KEY", value_parser = parse_key, required_unless_present_any = ["key_option", "host"])]
     pub key: Option<Key>,
     /// Same as the KEY argument
-    #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = key, conflicts_with = "key")]
+    #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = parse_key, conflicts_with = "key")]
     pub key_option: Option<Key>,
     /// Release only this slot
     #[arg(long, value_name = "N", conflicts_with = "host")]
@@ -53,7 +53,7 @@ pub struct BlockArgs {
     #[command(flatten)]
     pub key: KeyArgs,
     /// End the block after D; default: when 'dblock unblock' is run
-    #[arg(long = "for", value_name = "D", value_parser = up_to_a_year)]
+    #[arg(long = "for", value_name = "D", value_parser = parse_up_to_a_year)]
     pub length: Option<Duration>,
     /// Reason, shown to anyone who requests the key
     #[arg(long, value_name = "TEXT")]
@@ -65,7 +65,7 @@ pub struct BlockArgs {
 #[derive(Debug, Args)]
 pub(crate) struct BlockOptions {
     /// Then wait until no job holds the keys any more; after D, exit with 75 but keep the block
-    #[arg(long, value_name = "D", value_parser = up_to_a_month, display_order = 4)]
+    #[arg(long, value_name = "D", value_parser = parse_up_to_a_month, display_order = 4)]
     pub wait: Option<Duration>,
     #[command(flatten)]
     pub block: BlockArgs,
@@ -119,10 +119,10 @@ pub struct KeyOnlyArgs {
 #[derive(Debug, Args)]
 pub struct KeyArgs {
     /// Lock key
-    #[arg(value_name = "KEY", value_parser = key, required_unless_present = "key_option")]
+    #[arg(value_name = "KEY", value_parser = parse_key, required_unless_present = "key_option")]
     pub key: Option<Key>,
     /// Same as the KEY argument
-    #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = key, conflicts_with = "key")]
+    #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = parse_key, conflicts_with = "key")]
     pub key_option: Option<Key>,
 }
 
@@ -137,7 +137,7 @@ impl KeyArgs {
 #[derive(Debug, Args)]
 pub struct GcArgs {
     /// How long to keep the history, such as 30d or forever; default: history-keep, or 90d
-    #[arg(long, value_name = "D", value_parser = retention)]
+    #[arg(long, value_name = "D", value_parser = parse_retention)]
     pub keep: Option<Duration>,
     #[command(flatten)]
     pub store: StoreArgs,
@@ -158,7 +158,7 @@ pub(crate) struct InitOptions {
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
     /// TTL of your jobs, to check whether the server is fast enough for it
-    #[arg(short, long, value_name = "D", default_value = "30s", value_parser = ttl)]
+    #[arg(short, long, value_name = "D", default_value = "30s", value_parser = parse_ttl)]
     pub ttl: Ttl,
     /// Print a JSON array
     #[arg(long)]
@@ -186,7 +186,7 @@ pub enum ConfigCommand {
 #[derive(Debug, Args)]
 pub struct ConfigShowArgs {
     /// Show the settings for this key
-    #[arg(short, long, value_name = "KEY", value_parser = key)]
+    #[arg(short, long, value_name = "KEY", value_parser = parse_key)]
     pub key: Option<Key>,
     /// Print a JSON array
     #[arg(long)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::values::key;
+use super::values::parse_key;
 use super::{Since, StoreArgs};
 use crate::durations::positive_duration;
 use crate::lock::Key;
@@ -55,10 +55,10 @@ pub struct StatusArgs {
 #[group(id = "which")]
 pub struct KeysArgs {
     /// Keys to show
-    #[arg(value_name = "KEY", value_parser = key)]
+    #[arg(value_name = "KEY", value_parser = parse_key)]
     keys: Vec<Key>,
     /// Key to show; may be repeated
-    #[arg(short = 'k', long = "key", value_name = "KEY", value_parser = key)]
+    #[arg(short = 'k', long = "key", value_name = "KEY", value_parser = parse_key)]
     more_keys: Vec<Key>,
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use clap::error::ErrorKind;
 use clap::{Args, Command, ValueEnum};
 
-use super::every::every;
-use super::values::{exit_status, slots, up_to_a_year};
+use super::every::parse_every;
+use super::values::{parse_exit_status, parse_slots, parse_up_to_a_year};
 use super::{LockArgs, StoreArgs, StrayWord};
 use crate::durations::{duration, positive_duration};
 use crate::schedule::Every;
@@ -36,14 +36,14 @@ pub(crate) struct RunOptions {
     ///
     /// SUN#1 is the first Sunday of a month, and L is its last day. Most calendar events of
     /// systemd work too.
-    #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
+    #[arg(long, value_name = "WHEN", value_parser = parse_every, help_heading = "Lock",
         conflicts_with_all = ["once_per", "no_wait", "slots", "slot_by", "reentrant"])]
     pub every: Option<Every>,
     /// With --every, give up after N failed runs per due time; default: every host tries
-    #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock")]
+    #[arg(long, value_name = "N", value_parser = parse_slots, help_heading = "Lock")]
     pub tries: Option<u16>,
     /// Exit statuses that count as a success besides 0, such as 1,24
-    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job")]
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = parse_exit_status, help_heading = "Job")]
     pub success_exit: Vec<u8>,
     /// Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
@@ -100,14 +100,14 @@ pub(crate) struct RunOptions {
         "every", "once_per", "order", "shared", "slots", "slot_by", "busy_exit", "reentrant"])]
     pub once: bool,
     /// Do not run if a higher N has already started under this key, and exit with status 79
-    #[arg(long, value_name = "N", value_parser = order, help_heading = "Lock",
+    #[arg(long, value_name = "N", value_parser = parse_order, help_heading = "Lock",
         conflicts_with_all = ["every", "shared", "slots", "slot_by", "reentrant"])]
     pub order: Option<u64>,
     /// Take a shared lock: other holders with --shared may run at the same time, but no others
     #[arg(long, help_heading = "Lock", conflicts_with_all = ["every", "once_per", "slots", "slot_by"])]
     pub shared: bool,
     /// With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h
-    #[arg(long, value_name = "D", value_parser = up_to_a_year, help_heading = "Lock")]
+    #[arg(long, value_name = "D", value_parser = parse_up_to_a_year, help_heading = "Lock")]
     pub grace: Option<Duration>,
     /// With --every, whether a person or a scheduler has started this run
     ///
@@ -146,7 +146,7 @@ impl RunOptions {
     pub(crate) fn check(&mut self, line: &[impl AsRef<OsStr>]) -> Result<(), clap::Error> {
         self.stray_word = StrayWord::find(line, &self.command, definition);
         // This comes first, because the options behind such a word have not been read.
-        if let Some(error) = self.stray_word.as_ref().and_then(StrayWord::mistake) {
+        if let Some(error) = self.stray_word.as_ref().and_then(StrayWord::usage_error) {
             return Err(error);
         }
 
@@ -203,7 +203,7 @@ pub(crate) enum TriggerArg {
     Scheduled,
 }
 
-fn order(text: &str) -> Result<u64, &'static str> {
+fn parse_order(text: &str) -> Result<u64, &'static str> {
     text.parse().map_err(
         |_| "must be a whole number that increases with each build, such as its run number",
     )
@@ -231,7 +231,7 @@ mod tests {
             .filter(|option| option.get_num_args() == Some(0.into()));
         let names = switches.flat_map(|switch| {
             let long = switch.get_long().map(|name| format!("--{name}"));
-            let short = switch.get_short().map(|letter| format!("-{letter}"));
+            let short = switch.get_short().map(|c| format!("-{c}"));
             long.into_iter().chain(short)
         });
         let names = Vec::from_iter(names);

@@ -38,7 +38,7 @@ impl FromStr for Since {
             return Ok(Self::Exactly(at.as_millisecond()));
         }
 
-        match Self::civil(&text.trim().to_ascii_lowercase()) {
+        match Self::parse_civil_time(&text.trim().to_ascii_lowercase()) {
             Some(since) => Ok(since),
             None if duration(text).is_ok() => positive_duration(text).map(Self::Ago),
             None => Err(
@@ -51,8 +51,8 @@ impl FromStr for Since {
 }
 
 impl Since {
-    fn civil(text: &str) -> Option<Self> {
-        if let Some(time) = time_of_day(text) {
+    fn parse_civil_time(text: &str) -> Option<Self> {
+        if let Some(time) = parse_time_of_day(text) {
             return Some(Self::Last(None, time));
         }
 
@@ -61,7 +61,7 @@ impl Since {
         let (day, time) = text
             .split_once(|c| c == ' ' || (is_date && c == 't'))
             .unwrap_or((text, "00:00"));
-        let time = time_of_day(time)?;
+        let time = parse_time_of_day(time)?;
 
         Some(match day {
             "today" => Self::DaysAgo(0, time),
@@ -72,7 +72,7 @@ impl Since {
     }
 
     /// Resolves the value relative to `now`, in milliseconds since 1970 UTC.
-    pub(crate) fn moment(self, now: &ZonedDateTime) -> Option<i64> {
+    pub(crate) fn to_unix_millis(self, now: &ZonedDateTime) -> Option<i64> {
         let mut days = std::iter::successors(Some(now.date()), |day| day.yesterday().ok());
         let civil = match self {
             Self::Ago(ago) => {
@@ -96,7 +96,7 @@ impl Since {
 }
 
 /// Reads `02:00` or `02:00:30`.
-fn time_of_day(text: &str) -> Option<Time> {
+fn parse_time_of_day(text: &str) -> Option<Time> {
     let text = text.trim();
     Time::strptime("%H:%M", text)
         .or_else(|_| Time::strptime("%H:%M:%S", text))
@@ -140,7 +140,7 @@ mod tests {
             ("22:00", "23T22:00"),
         ] {
             let meant: Timestamp = format!("2026-12-{meant}+01:00").parse().expect(meant);
-            let read = text.parse::<Since>().expect(text).moment(&thursday);
+            let read = text.parse::<Since>().expect(text).to_unix_millis(&thursday);
             assert_eq!(read, Some(meant.as_millisecond()), "{text}");
         }
         for text in ["", "0", "t", "25:00", "2026-02-30", "monday noon"] {

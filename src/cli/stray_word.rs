@@ -58,7 +58,7 @@ impl StrayWord {
     }
 
     /// Returns the usage error for `true` and `false`, which ignore their arguments.
-    pub(crate) fn mistake(&self) -> Option<clap::Error> {
+    pub(crate) fn usage_error(&self) -> Option<clap::Error> {
         let Self::AfterSwitch { switch, word } = self else {
             return None;
         };
@@ -138,7 +138,7 @@ fn last_switch(word: &str, definition: fn() -> Command) -> Option<String> {
     let last = letters.chars().last()?;
     let has_only_switches = letters
         .chars()
-        .all(|letter| switches(&run).any(|switch| switch.get_short() == Some(letter)));
+        .all(|c| switches(&run).any(|switch| switch.get_short() == Some(c)));
     has_only_switches.then(|| format!("-{last}"))
 }
 

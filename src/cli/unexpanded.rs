@@ -29,7 +29,7 @@ impl<'a> UnexpandedLine<'a> {
     }
 
     /// Returns the words at the end of the line that `run` takes for its job.
-    pub(crate) fn job(&self) -> &[&'a str] {
+    pub(crate) fn job_words(&self) -> &[&'a str] {
         let length = self
             .matches
             .subcommand_matches("run")
@@ -39,7 +39,7 @@ impl<'a> UnexpandedLine<'a> {
     }
 
     pub(crate) fn stray_word(&self) -> Option<StrayWord> {
-        let job = Vec::from_iter(self.job().iter().map(OsString::from));
+        let job = Vec::from_iter(self.job_words().iter().map(OsString::from));
         StrayWord::find(&self.words, &job, run::definition)
     }
 
@@ -48,7 +48,10 @@ impl<'a> UnexpandedLine<'a> {
     }
 
     /// Returns the error that clap gives even if each value that `is_unknown` turns out to be right.
-    pub(crate) fn error_beside(&self, is_unknown: fn(&str) -> bool) -> Option<clap::Error> {
+    pub(crate) fn error_ignoring_values(
+        &self,
+        is_unknown: fn(&str) -> bool,
+    ) -> Option<clap::Error> {
         let (name, given) = self.matches.subcommand()?;
         let dblock = with_any_value_for(name, |option| {
             let Ok(Some(values)) = given.try_get_raw(option.get_id().as_str()) else {

@@ -30,17 +30,17 @@ fn has_value_named(option: &Arg, wanted: &[&str]) -> bool {
     names.iter().any(|name| wanted.contains(&name.as_str()))
 }
 
-pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {
+pub(super) fn parse_key(text: &str) -> Result<Key, crate::lock::KeyError> {
     Key::new(text)
 }
 
-pub(crate) fn exit_status(text: &str) -> Result<u8, String> {
+pub(crate) fn parse_exit_status(text: &str) -> Result<u8, String> {
     text.trim()
         .parse()
         .map_err(|_| "not a number from 0 to 255".to_owned())
 }
 
-pub(crate) fn slots(text: &str) -> Result<u16, String> {
+pub(crate) fn parse_slots(text: &str) -> Result<u16, String> {
     text.trim()
         .parse()
         .ok()
@@ -48,23 +48,23 @@ pub(crate) fn slots(text: &str) -> Result<u16, String> {
         .ok_or_else(|| format!("not a number from 1 to {SLOTS_MAX}"))
 }
 
-pub(super) fn up_to_a_month(text: &str) -> Result<Duration, String> {
-    up_to(30, text)
+pub(super) fn parse_up_to_a_month(text: &str) -> Result<Duration, String> {
+    parse_up_to_days(30, text)
 }
 
-pub(super) fn up_to_a_year(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_up_to_a_year(text: &str) -> Result<Duration, String> {
     positive_duration(text)?;
-    up_to(366, text)
+    parse_up_to_days(366, text)
 }
 
-fn up_to(days: u64, text: &str) -> Result<Duration, String> {
-    let length = duration(text)?;
-    if length > Duration::from_secs(days * 24 * 3600) {
+fn parse_up_to_days(days: u64, text: &str) -> Result<Duration, String> {
+    let parsed = duration(text)?;
+    if parsed > Duration::from_secs(days * 24 * 3600) {
         return Err(format!("must be at most {days}d"));
     }
-    Ok(length)
+    Ok(parsed)
 }
 
-pub(super) fn ttl(text: &str) -> Result<Ttl, String> {
+pub(super) fn parse_ttl(text: &str) -> Result<Ttl, String> {
     Ttl::new(duration(text)?).map_err(|error| error.to_string())
 }

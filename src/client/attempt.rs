@@ -87,7 +87,7 @@ impl<T> Attempt<T> {
 }
 
 /// Converts a refusal to the library's result.
-pub(super) fn refused<T>(refusal: Refusal) -> Result<Attempt<T>, Error> {
+pub(super) fn result_from_refusal<T>(refusal: Refusal) -> Result<Attempt<T>, Error> {
     match refusal {
         Refusal::Busy(holders) | Refusal::Skipped(_, holders) => Ok(Attempt::Busy(holders)),
         // The library has neither `--once` nor `--order`.

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use nix::sys::eventfd::EventFd;
 
-use super::attempt::{Attempt, Error, refused};
+use super::attempt::{Attempt, Error, result_from_refusal};
 use crate::lease::REFUSAL_PATIENCE;
-use crate::lease::acquire::{Refusal, Wanted};
+use crate::lease::acquire::{AcquireParams, Refusal};
 use crate::lease::cancel::CancelHandle;
-use crate::lease::events::{Events, waker};
+use crate::lease::events::{Events, new_waker};
 use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss};
 use crate::lease::obtain::obtain_from_store;
-use crate::lease::renewer::{Renewer, Tenure};
+use crate::lease::renewer::{HistoryFacts, Renewer};
 use crate::lock::{Grant, Owner, Token};
 use crate::store::{End, Store, StoreError};
 use crate::system::clock::{self, Tick};
@@ -24,7 +24,7 @@ use crate::system::signals;
 /// How long a drop waits for the release.
 const DROP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Extra time that a release allows the renewing thread, before giving up on a stalled one.
-const SLACK: Duration = Duration::from_secs(1);
+const RELEASE_SLACK: Duration = Duration::from_secs(1);
 
 /// The current state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,9 +158,9 @@ impl Lease {
     /// The lease then expires on its own.
     pub fn release(self) -> Result<Ended, Error> {
         let shared = &self.0.0;
-        shared.give_back(End::Finished { succeeded: true });
+        shared.request_release(End::Finished { succeeded: true });
 
-        let limit = clock::now() + shared.call_limit * 2 + REFUSAL_PATIENCE + SLACK;
+        let limit = clock::now() + shared.call_limit * 2 + REFUSAL_PATIENCE + RELEASE_SLACK;
         let outcome = shared.wait_until(limit, |machine, _| machine.take_outcome());
         match outcome {
             Some(LeaseEnd::Released) => Ok(Ended::Released),
@@ -177,7 +177,7 @@ impl Lease {
 impl Drop for Lease {
     fn drop(&mut self) {
         let shared = &self.0.0;
-        shared.give_back(End::Finished { succeeded: false });
+        shared.request_release(End::Finished { succeeded: false });
         let limit = clock::now() + DROP_TIMEOUT;
         shared.wait_until(limit, |machine, _| machine.is_over().then_some(()));
     }
@@ -232,7 +232,7 @@ impl Shared {
         self.machine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn give_back(&self, end: End) {
+    fn request_release(&self, end: End) {
         self.lock().release(end, clock::now());
         self.changed.notify_all();
         self.waker.write(1).ok();
@@ -271,7 +271,7 @@ type ResultSender = mpsc::Sender<Result<Attempt<Lease>, Error>>;
 
 /// Acquires a lock on a new thread, which then renews it.
 pub(super) fn acquire(
-    wanted: Wanted,
+    wanted: AcquireParams,
     plan: LeasePlan,
     store: Box<dyn Store>,
     cancel: Option<CancelHandle>,
@@ -286,7 +286,7 @@ pub(super) fn acquire(
             match LeaseThread::acquire(wanted, plan, store, cancel.as_ref()) {
                 // If waiting fails, dropping the thread's state reports the loss.
                 Ok(Ok(thread)) => thread.run(caller).ok(),
-                Ok(Err(refusal)) => caller.send(refused(refusal)).ok(),
+                Ok(Err(refusal)) => caller.send(result_from_refusal(refusal)).ok(),
                 Err(error) => caller.send(Err(error.into())).ok(),
             }
         })?;
@@ -303,20 +303,20 @@ struct LeaseThread {
 
 impl Drop for LeaseThread {
     fn drop(&mut self) {
-        self.shared.lock().die(clock::now());
+        self.shared.lock().end_without_store(clock::now());
         self.shared.changed.notify_all();
     }
 }
 
 impl LeaseThread {
     fn acquire(
-        wanted: Wanted,
+        wanted: AcquireParams,
         plan: LeasePlan,
         store: Box<dyn Store>,
         mut cancel: Option<&CancelHandle>,
     ) -> io::Result<Result<Self, Refusal>> {
         let mut events = Events::new(store)?;
-        let waker = waker()?;
+        let waker = new_waker()?;
 
         let requested_at = clock::now();
         let granted = match obtain_from_store(wanted.clone(), &mut events, &mut cancel)? {
@@ -326,13 +326,13 @@ impl LeaseThread {
 
         let shared = Arc::new(Shared {
             grant: granted.grant.clone(),
-            call_limit: plan.timeline.call_limit(),
+            call_limit: plan.timeline.call_timeout(),
             machine: Mutex::new(HeldLease::begin(plan, granted.sent, clock::now())),
             changed: Condvar::new(),
             waker,
         });
 
-        let tenure = Tenure {
+        let tenure = HistoryFacts {
             claimant: wanted.claimant,
             granted_at: granted.sent,
             waited: granted.sent - requested_at,
@@ -353,7 +353,7 @@ impl LeaseThread {
             let mut machine = self.shared.lock();
             let now = clock::now();
             for call in self.renewer.due_calls(&mut machine, now) {
-                self.events.ask(call);
+                self.events.send_call(call);
             }
             let is_confirmed =
                 !machine.is_being_proven() && machine.reject_if_unproven(now).is_none();
@@ -378,7 +378,7 @@ impl LeaseThread {
             for answer in answers {
                 let machine = &mut self.shared.lock();
                 self.renewer
-                    .answer(machine, answer.sent, answer.reply, clock::now());
+                    .on_reply(machine, answer.sent, answer.reply, clock::now());
             }
         }
     }

@@ -137,11 +137,11 @@ mod lease;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::attempt::refused;
+use self::attempt::result_from_refusal;
 pub use crate::config::ConfigError;
 use crate::config::{self, Settings};
 use crate::lease::Timeline;
-use crate::lease::acquire::{WaitLimit, Wanted};
+use crate::lease::acquire::{AcquireParams, WaitLimit};
 use crate::lease::events::Events;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Grant, Key, Kind, SLOTS_MAX, Terms, Ttl, slot_of};
@@ -157,7 +157,7 @@ pub use crate::compat::first_release::{Surroundings, obtain};
 pub use crate::lease::cancel::CancelHandle;
 pub use crate::lease::hold::Loss;
 use crate::lease::obtain::obtain_from_store;
-use crate::lease::unused::give_back_unused;
+use crate::lease::unused::release_unused;
 pub use attempt::{Attempt, Error};
 pub use lease::{Ended, Lease, Standing, Watch};
 
@@ -257,7 +257,7 @@ impl Client {
     ///
     /// [`Error::Ttl`], or [`Error::Store`] on a timeout: the lease may or may not be extended.
     pub fn renew(&self, grant: &Grant, ttl: Duration) -> Result<Renewed, Error> {
-        self.renew_sent(grant, Ttl::new(ttl)?)
+        self.renew_with_send_time(grant, Ttl::new(ttl)?)
             .map(|(_, answer)| answer)
     }
 
@@ -291,7 +291,7 @@ impl Client {
     }
 
     /// Renews a lease, and returns the request's send time along with the response.
-    fn renew_sent(&self, grant: &Grant, ttl: Ttl) -> Result<(Tick, Renewed), Error> {
+    fn renew_with_send_time(&self, grant: &Grant, ttl: Ttl) -> Result<(Tick, Renewed), Error> {
         let mut store = self.store_with(ReplicaReads::Never);
         let renewal = retry::retry_until(self.connect_timeout, |_| {
             let sent = clock::now();
@@ -341,22 +341,22 @@ pub struct Lock {
 impl Lock {
     /// Sets the length of the lease: 1 s to 30 d, truncated to milliseconds; 30 s by default. A
     /// short lease frees the key sooner after a crash, a long one survives longer outages.
-    pub fn ttl(mut self, length: Duration) -> Self {
-        self.ttl = length;
+    pub fn ttl(mut self, duration: Duration) -> Self {
+        self.ttl = duration;
         self
     }
 
     /// Sets the grace period: how long the program needs to stop after a loss. The maximum is
     /// half the TTL less the safety margin; the default is a quarter of the TTL, up to 10 s.
-    pub fn stop_within(mut self, length: Duration) -> Self {
-        self.stop_within = Some(length);
+    pub fn stop_within(mut self, duration: Duration) -> Self {
+        self.stop_within = Some(duration);
         self
     }
 
     /// Waits up to this long for a busy key; the default is not to wait. Once the store has
     /// responded, outages are retried for just as long.
-    pub fn wait_for(mut self, length: Duration) -> Self {
-        self.wait_limit = WaitLimit::For(length);
+    pub fn wait_for(mut self, timeout: Duration) -> Self {
+        self.wait_limit = WaitLimit::For(timeout);
         self
     }
 
@@ -388,21 +388,21 @@ impl Lock {
     }
 
     /// Keeps the key closed for at least this long after the grant, even if released earlier.
-    pub fn at_least(mut self, length: Duration) -> Self {
-        self.terms.at_least = length;
+    pub fn at_least(mut self, duration: Duration) -> Self {
+        self.terms.at_least = duration;
         self
     }
 
     /// Treats the key as busy if a lease with this option was granted less than `length` ago
     /// and succeeded, that is, was released rather than dropped.
-    pub fn once_per(mut self, length: Duration) -> Self {
-        self.terms.once_per = Some(length);
+    pub fn once_per(mut self, interval: Duration) -> Self {
+        self.terms.once_per = Some(interval);
         self
     }
 
     /// Keeps the key closed for this much longer if the lease is lost or expires.
-    pub fn lock_delay(mut self, length: Duration) -> Self {
-        self.terms.lock_delay = length;
+    pub fn lock_delay(mut self, delay: Duration) -> Self {
+        self.terms.lock_delay = delay;
         self
     }
 
@@ -429,11 +429,11 @@ impl Lock {
             timeline: Timeline::new(Ttl::new(self.ttl)?, self.stop_within)?,
             delays_after_loss: !self.terms.lock_delay.is_zero(),
         };
-        let wanted = self.wanted(Kind::Run)?;
+        let wanted = self.acquire_options(Kind::Run)?;
 
         let limits = Limits {
             connect: self.client.connect_timeout,
-            call: plan.timeline.call_limit(),
+            call: plan.timeline.call_timeout(),
             idle: wanted.ttl.get(),
             queue: true,
             history: self.client.history,
@@ -448,7 +448,7 @@ impl Lock {
     ///
     /// As for [`Lock::acquire`].
     pub fn acquire_by_hand(&self) -> Result<Attempt<ByHand>, Error> {
-        let wanted = self.wanted(Kind::Acquire)?;
+        let wanted = self.acquire_options(Kind::Acquire)?;
         let key = wanted.key.clone();
         let ttl = wanted.ttl;
         let line = Timeline::new(ttl, None)?;
@@ -461,13 +461,13 @@ impl Lock {
         let mut events = Events::new(store)?;
         let granted = match obtain_from_store(wanted, &mut events, &mut self.cancel.as_ref())? {
             Ok(granted) => granted,
-            Err(refusal) => return refused(refusal),
+            Err(refusal) => return result_from_refusal(refusal),
         };
-        events.forget(&key, granted.former);
+        events.remove_stray_rows(&key, granted.former);
 
         // The caller must have time to use the lease.
         if !line.may_start(granted.sent, clock::now()) {
-            give_back_unused(&granted.grant, &mut events, self.client.connect_timeout);
+            release_unused(&granted.grant, &mut events, self.client.connect_timeout);
             let why = "the database took too long to answer for this TTL";
             return Err(Error::Unproven(why.to_owned()));
         }
@@ -478,7 +478,7 @@ impl Lock {
         }))
     }
 
-    fn wanted(&self, kind: Kind) -> Result<Wanted, Error> {
+    fn acquire_options(&self, kind: Kind) -> Result<AcquireParams, Error> {
         let slots = self.terms.slots;
         let has_slots = slots > 1 || self.slot_by.is_some();
         if !(1..=SLOTS_MAX).contains(&slots) || (self.is_shared && has_slots) {
@@ -494,7 +494,7 @@ impl Lock {
         // Only the program's name is stored, because its arguments may contain secrets.
         let path = std::env::current_exe().unwrap_or_default();
         let program = path.file_name().unwrap_or_default().to_owned();
-        Ok(Wanted {
+        Ok(AcquireParams {
             key: self.key.clone(),
             ttl,
             terms: if self.is_shared {
@@ -549,7 +549,7 @@ impl ByHand {
     /// As for [`Client::renew`].
     pub fn renew(&mut self, ttl: Duration) -> Result<Renewed, Error> {
         let ttl = Ttl::new(ttl)?;
-        let (sent, answer) = self.client.renew_sent(&self.grant, ttl)?;
+        let (sent, answer) = self.client.renew_with_send_time(&self.grant, ttl)?;
         self.over_at = match answer {
             Renewed::Extended => Timeline::new(ttl, None)?.kill_at(sent),
             Renewed::Revoked(_) | Renewed::Lost(_) => Tick::default(),

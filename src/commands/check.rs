@@ -4,24 +4,24 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::by_hand::{find, not_held};
+use super::by_hand::{find_held_row, report_not_held};
 use super::session::Session;
 use crate::cli::CheckArgs;
 use crate::config::{self, ConfigError};
 use crate::exit::Exit;
-use crate::job::lease_file::{NotHeld, Reading};
+use crate::job::lease_file::{LeaseReading, NotHeld};
 use crate::lock::{Grant, Key, Owner};
-use crate::output::{self, Console, rough};
+use crate::output::{self, Console, format_duration};
 use crate::store::{self, Feature};
 
 pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     if let (Some(key), Some(owner)) = (args.key(), &args.owner) {
-        return ask(session, args, key, owner);
+        return check_in_store(session, args, key, owner);
     }
 
     let (key, owner) = config::surrounding_lease()?;
     if args.store.url.is_some() || args.store.local {
-        return ask(session, args, &key, &owner);
+        return check_in_store(session, args, &key, &owner);
     }
 
     let outers = config::outer_leases()?;
@@ -31,7 +31,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
         .and_then(|outer| outer.place.as_ref());
     let why = match lease_file {
         Some(place) => match place.read(&owner) {
-            Reading::Held(record, left) => {
+            LeaseReading::Held(record, left) => {
                 // An older dblock may have started the job. It recorded only the table, and supported
                 // only MySQL's fence.
                 let fence = match (record.fence, &record.table) {
@@ -39,12 +39,12 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
                     (None, Some(table)) => store::fence(table, &record.grant),
                     (None, None) => None,
                 };
-                return held(session.console, args, &record.grant, left, fence);
+                return report_held(session.console, args, &record.grant, left, fence);
             }
-            Reading::Not(cause) => {
-                return Ok(not_held(session.console, &why_not_held(&key, cause)));
+            LeaseReading::Not(cause) => {
+                return Ok(report_not_held(session.console, &why_not_held(&key, cause)));
             }
-            Reading::Unreadable(why) => why,
+            LeaseReading::Unreadable(why) => why,
         },
         None => "DBLOCK_HELD does not contain its path".to_owned(),
     };
@@ -54,7 +54,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     let obstacle = match session.sources.settings() {
         Ok(Some(_)) => {
             session.console.info(&format!("{why}; asking the store"));
-            return ask(session, args, &key, &owner);
+            return check_in_store(session, args, &key, &owner);
         }
         Ok(None) => "no store is configured to ask instead".to_owned(),
         // For example, HOME belongs to another user.
@@ -63,18 +63,23 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     Err(ConfigError::Config(format!("{why}; {obstacle}")).into())
 }
 
-fn ask(mut session: Session, args: &CheckArgs, key: &Key, owner: &Owner) -> Result<Exit, Error> {
-    match find(&mut session, key, owner)? {
+fn check_in_store(
+    mut session: Session,
+    args: &CheckArgs,
+    key: &Key,
+    owner: &Owner,
+) -> Result<Exit, Error> {
+    match find_held_row(&mut session, key, owner)? {
         Ok(row) => {
             let fence = session.settings()?.endpoint.fence(&row.grant);
-            held(session.console, args, &row.grant, row.remaining, fence)
+            report_held(session.console, args, &row.grant, row.remaining, fence)
         }
-        Err(why) => Ok(not_held(session.console, &why)),
+        Err(why) => Ok(report_not_held(session.console, &why)),
     }
 }
 
 /// Reports a lease that lasts for at least `left`.
-fn held(
+fn report_held(
     console: Console,
     args: &CheckArgs,
     grant: &Grant,
@@ -83,8 +88,8 @@ fn held(
 ) -> Result<Exit, Error> {
     let key = &grant.key;
     if args.min_left.is_some_and(|least| left < least) {
-        let why = format!("\"{key}\" has only {} left", rough(left));
-        return Ok(not_held(console, &why));
+        let why = format!("\"{key}\" has only {} left", format_duration(left));
+        return Ok(report_not_held(console, &why));
     }
 
     if args.print_sql {
@@ -97,7 +102,10 @@ fn held(
         };
         output::print(&format!("{fence};\n"))?;
     }
-    console.info(&format_args!("\"{key}\" is held, {} left", rough(left)));
+    console.info(&format_args!(
+        "\"{key}\" is held, {} left",
+        format_duration(left)
+    ));
     Ok(Exit::SUCCESS)
 }
 

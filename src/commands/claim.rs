@@ -10,9 +10,9 @@ use super::probe::BlockerProbe;
 use super::shortened_key::warn_if_shortened;
 use crate::cli::{LockArgs, WakeArg};
 use crate::config::{self, Settings};
-use crate::lease::acquire::{Acquisition, Refusal, WaitLimit, Wanted};
+use crate::lease::acquire::{AcquireParams, Acquisition, Refusal, WaitLimit};
 use crate::lease::call::Call;
-use crate::lease::events::{Connect, Events, Incoming};
+use crate::lease::events::{ConnectMode, Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_in_turns};
 use crate::lease::turns::Turns;
 use crate::lock::{Cause, Claimant, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl, slot_of};
@@ -25,10 +25,10 @@ use crate::system::signals::{Relay, Sig};
 use crate::system::{clock, signals};
 
 /// How often to repeat the waiting message.
-const REMINDER: Duration = Duration::from_secs(30);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How long after reading a key's rows their ages still count as current.
-const CURRENT: Duration = Duration::from_secs(1);
+const ROWS_FRESH_FOR: Duration = Duration::from_secs(1);
 
 /// The lock options as plain values.
 pub(super) struct Claim {
@@ -76,7 +76,7 @@ impl Claim {
             wait_limit: match args.wait {
                 None => WaitLimit::None,
                 Some(None) => WaitLimit::Forever,
-                Some(Some(length)) => WaitLimit::For(length),
+                Some(Some(timeout)) => WaitLimit::For(timeout),
             },
             note: args.note.clone(),
             busy_exit: args.busy_exit,
@@ -117,7 +117,7 @@ impl Claim {
         &self,
         settings: &Settings,
         call: Duration,
-        connects: Connect,
+        connects: ConnectMode,
     ) -> Result<Events, Error> {
         host::check_for_a_lease()?;
         let store = settings.open(Limits {
@@ -129,7 +129,7 @@ impl Claim {
         });
 
         // The store connects while the handlers are installed.
-        let (events, relay) = Relay::install_after(|| Events::connecting(store, connects))
+        let (events, relay) = Relay::install_after(|| Events::with_connect_mode(store, connects))
             .context("cannot install signal handlers")?;
         Ok(events
             .context("cannot wait for events")?
@@ -158,7 +158,7 @@ impl Claim {
             warn_if_shortened(&self.key, settings, console);
         }
 
-        let wanted = self.wanted(claimant, start, settings);
+        let wanted = self.acquire_options(claimant, start, settings);
         let mut command = WaitingCommand {
             key: &self.key,
             console,
@@ -179,29 +179,29 @@ impl Claim {
 
         // Otherwise the last line of the service's log would say that it is still waiting.
         if self.is_service && command.has_announced_wait && obtained.answer.is_ok() {
-            console.waiting(&format_args!(
+            console.report_waiting(&format_args!(
                 "took over \"{}\"; starting the service",
                 self.key
             ));
         }
         if let Err(refusal) = &obtained.answer {
             if let Some(skip) = self.skip_for(refusal) {
-                events.ask(Call::Skip(skip));
+                events.send_call(Call::Skip(skip));
             }
-            events.dismiss_store();
+            events.close_store();
         }
         Ok(obtained)
     }
 
     /// Returns what to ask the store for.
-    pub(super) fn wanted(
+    pub(super) fn acquire_options(
         &self,
         claimant: Claimant,
         start: Option<&ScheduledStart>,
         settings: &Settings,
-    ) -> Wanted {
+    ) -> AcquireParams {
         let outers = config::outer_leases().unwrap_or_default();
-        let wanted = Wanted {
+        let wanted = AcquireParams {
             key: self.key.clone(),
             ttl: self.ttl,
             terms: self.terms,
@@ -218,7 +218,7 @@ impl Claim {
             connect_timeout: settings.connect_timeout,
         };
         match start {
-            Some(start) => wanted.scheduled(start.clone()),
+            Some(start) => wanted.with_scheduled_start(start.clone()),
             None => wanted,
         }
     }
@@ -281,7 +281,7 @@ impl WaitingCommand<'_, '_> {
             }
         };
 
-        let is_reminder = self.remind_at.replace(now + REMINDER).is_some();
+        let is_reminder = self.remind_at.replace(now + REMINDER_INTERVAL).is_some();
 
         let holders: Vec<Owner> = match error {
             Some(_) => Vec::new(),
@@ -296,9 +296,9 @@ impl WaitingCommand<'_, '_> {
         }
 
         let has_reader = self.is_manual || self.is_watched;
-        let waits_unasked = machine.settling().is_some() && !self.has_wait_option;
+        let waits_unasked = machine.settling_time_left().is_some() && !self.has_wait_option;
         if has_reader || is_reminder || waits_unasked {
-            self.console.waiting(&line);
+            self.console.report_waiting(&line);
             self.has_announced_wait = true;
             self.announced_holders = holders;
         } else {
@@ -309,15 +309,18 @@ impl WaitingCommand<'_, '_> {
     /// Describes the wait for a busy key from the rows last seen.
     fn busy_line(&self, machine: &Acquisition, now: Tick) -> String {
         let ago = now - machine.holders_seen_at();
-        let obstacle = if ago <= CURRENT {
-            sentences::held_by(self.key, machine.holders())
+        let obstacle = if ago <= ROWS_FRESH_FOR {
+            sentences::explain_busy(self.key, machine.holders())
         } else {
-            sentences::last_seen(self.key, machine.holders(), ago)
+            sentences::explain_busy_as_last_seen(self.key, machine.holders(), ago)
         };
 
-        let line = sentences::waiting(&obstacle, machine.place());
+        let line = sentences::with_queue_position(&obstacle, machine.place());
         match self.remind_at {
-            Some(_) => format!("{line}, {} so far", output::rough(now - machine.started())),
+            Some(_) => format!(
+                "{line}, {} so far",
+                output::format_duration(now - machine.started())
+            ),
             None => line,
         }
     }
@@ -328,11 +331,11 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         self.is_watched
     }
 
-    fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
+    fn cancelling_signal(&mut self, incoming: &Incoming) -> Option<Sig> {
         match incoming {
             Incoming::Signal(Sig::Tstp) => signals::stop_self(Sig::Tstp.number()),
             Incoming::Signal(sig) if sig.ends_by_default() => return Some(*sig),
-            Incoming::Answer(answer) => self.console.connected(answer.connected.as_ref()),
+            Incoming::Answer(answer) => self.console.report_connection(answer.connected.as_ref()),
             _ => {}
         }
         None
@@ -342,14 +345,14 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         self.on_outage.as_mut()?(error, age, events)
     }
 
-    fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
+    fn show_progress(&mut self, machine: &Acquisition) -> Option<Tick> {
         // Cancelling a call may break its connection, which is not the network's fault.
         if machine.is_ending() {
             return None;
         }
 
         let now = clock::now();
-        let place_expected_by = machine.holders_seen_at() + CURRENT;
+        let place_expected_by = machine.holders_seen_at() + ROWS_FRESH_FOR;
         if machine.is_learning_place() && !machine.holders().is_empty() && now < place_expected_by {
             return Some(place_expected_by);
         }

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::Error;
 
-use super::destination::screen;
+use super::destination::stdout_screen;
 use super::session::Session;
 use crate::cli::{ConfigArgs, ConfigCommand};
 use crate::config::{self, HistoryKeep, Settings};
@@ -14,7 +14,7 @@ use crate::output;
 use crate::store::Feature;
 use crate::views;
 
-pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error> {
+pub(super) fn show_config(session: Session, args: &ConfigArgs) -> Result<Exit, Error> {
     let ConfigCommand::Show(args) = &args.command;
     let file = session.sources.file()?;
     let settings = session.sources.settings()?;
@@ -29,11 +29,11 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
         session.console.advise(&lint);
     }
 
-    let rows = config::in_force(file, settings.as_ref(), args.key.as_ref())?;
+    let rows = config::effective_settings(file, settings.as_ref(), args.key.as_ref())?;
     let text = if args.json {
-        output::json(&rows)?
+        output::pretty_json(&rows)?
     } else {
-        views::config_table(&rows, screen())
+        views::config_table(&rows, stdout_screen())
     };
     output::print(&text)?;
 

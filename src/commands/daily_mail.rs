@@ -27,30 +27,34 @@ pub(super) enum MailRole {
 }
 
 impl DailyMail {
-    fn about(prefix: &str, host: &str, subject: String) -> Self {
-        let file = StateFile::about(prefix, host, &[subject]);
+    fn new(prefix: &str, host: &str, subject: String) -> Self {
+        let file = StateFile::new(prefix, host, &[subject]);
         Self { file }
     }
 
-    pub(super) fn of_key(prefix: &str, key: &Key, store: &dyn Endpoint, host: &str) -> Self {
-        Self::about(prefix, host, format!("{} {key}", store.identity()))
+    pub(super) fn for_key(prefix: &str, key: &Key, store: &dyn Endpoint, host: &str) -> Self {
+        Self::new(prefix, host, format!("{} {key}", store.identity()))
     }
 
     /// Returns the mail limit for an unscheduled command, or `None` if a person is watching. The file
     /// is named after the line's store options, because the settings may be broken.
-    pub(super) fn of_line(prefix: &str, subject: &dyn Display, session: &Session) -> Option<Self> {
+    pub(super) fn for_unscheduled_command(
+        prefix: &str,
+        subject: &dyn Display,
+        session: &Session,
+    ) -> Option<Self> {
         if !session.console.is_unattended() {
             return None;
         }
 
-        let subject = format!("{} {subject}", session.sources.choice_of_store());
+        let subject = format!("{} {subject}", session.sources.describe_store_choice());
         let host = config::claimant(&[], None).host;
-        Some(Self::about(prefix, &host, subject))
+        Some(Self::new(prefix, &host, subject))
     }
 
     /// Returns whether cron has mailed the problem within the last day. `period` is the time between
     /// two starts, or zero if unknown.
-    pub(super) fn is_sent(&self, started: HostTime, period: Duration) -> bool {
+    pub(super) fn was_sent_today(&self, started: HostTime, period: Duration) -> bool {
         let last = self
             .file
             .read(|text| text.parse().ok().map(HostTime::from_unix_millis));
@@ -59,8 +63,8 @@ impl DailyMail {
 
     /// Decides whether this start reports the problem, and records the time if so. Returns `None` if
     /// the file cannot be written.
-    pub(super) fn role_of(&self, started: HostTime, period: Duration) -> Option<MailRole> {
-        if self.is_sent(started, period) {
+    pub(super) fn claim_role(&self, started: HostTime, period: Duration) -> Option<MailRole> {
+        if self.was_sent_today(started, period) {
             return Some(MailRole::StaysSilent);
         }
         let is_noted = self.file.write(&started.unix_millis().to_string());
@@ -74,8 +78,8 @@ impl DailyMail {
 }
 
 /// Prints the error of a command without a schedule, unless cron has mailed it today.
-pub(super) fn warn(mail: Option<&DailyMail>, console: Console, error: &dyn Display) {
-    match mail.and_then(|mail| mail.role_of(clock::host_time(), Duration::ZERO)) {
+pub(super) fn warn_once_a_day(mail: Option<&DailyMail>, console: Console, error: &dyn Display) {
+    match mail.and_then(|mail| mail.claim_role(clock::host_time(), Duration::ZERO)) {
         None => console.warn(&format_args!("{error:#}")),
         Some(MailRole::Reports) => console.warn(&format_args!("{error:#}; {REMARK}")),
         Some(MailRole::StaysSilent) => {}

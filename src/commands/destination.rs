@@ -9,8 +9,8 @@ use crate::output::Screen;
 use crate::system::files::expand_home;
 
 /// Returns the terminal on standard output, if it is one.
-pub(super) fn screen() -> Option<Screen> {
-    Screen::of_stdout(config::wants_colors())
+pub(super) fn stdout_screen() -> Option<Screen> {
+    Screen::from_stdout(config::wants_colors())
 }
 
 /// Returns the text that [`replace`] would replace. Reading a device or a pipe could block.
@@ -27,15 +27,15 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
     let path = &expand_home(path);
     let written = match fs::metadata(path) {
         Ok(metadata) if !metadata.is_file() => fs::write(path, text),
-        Ok(_) => fs::canonicalize(path).and_then(|path| exchange(&path, text)),
-        Err(_) => exchange(path, text),
+        Ok(_) => fs::canonicalize(path).and_then(|path| write_and_rename(&path, text)),
+        Err(_) => write_and_rename(path, text),
     };
     written
         .map_err(|error| ConfigError::Config(format!("cannot write {}: {error}", path.display())))
 }
 
 /// Writes a temporary file and renames it over `path`.
-pub(super) fn exchange(path: &Path, text: &str) -> io::Result<()> {
+pub(super) fn write_and_rename(path: &Path, text: &str) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(format!(".{}.tmp", std::process::id()));
 

@@ -23,14 +23,14 @@ pub(super) fn dispatch(invocation: &Invocation, matches: &ArgMatches, sources: S
     let session = Session::new(invocation, sources);
     let console = session.console;
 
-    if let Some(warning) = config::invisible_character(invocation) {
+    if let Some(warning) = config::check_invisible_character(invocation) {
         console.warn(&format_args!("warning: {warning}"));
     }
     for advice in config::command_line_lints(invocation, matches) {
         console.advise(&advice);
     }
 
-    let exit = execute(invocation, session).unwrap_or_else(|error| failed(&error));
+    let exit = execute(invocation, session).unwrap_or_else(|error| report_error(&error));
     if exit == Status::Config.into() {
         console.print_withheld_advice();
     }
@@ -55,15 +55,15 @@ pub(super) fn execute(invocation: &Invocation, session: Session) -> Result<Exit,
         Invocation::Gc(args) => gc::gc(session, args),
         Invocation::Init(args) => init::init(session, args),
         Invocation::Doctor(args) => doctor::doctor(session, args),
-        Invocation::Config(args) => config_show::config(session, args),
-        Invocation::Completions(args) => printed(&cli::completions(args.shell)),
+        Invocation::Config(args) => config_show::show_config(session, args),
+        Invocation::Completions(args) => print_and_succeed(&cli::completions(args.shell)),
         Invocation::Crontab(args) => crontab::crontab(session, args),
         Invocation::Alert(args) => alert::alert(session, args),
     }
 }
 
 fn set_up_output(store: &StoreArgs, key: Option<&Key>) {
-    output::suggest_with(store);
+    output::set_store_options(store);
     if store.log_format == LogFormat::Json {
         output::log_as_json(JsonLog {
             run: Owner::generate().to_string(),
@@ -72,13 +72,13 @@ fn set_up_output(store: &StoreArgs, key: Option<&Key>) {
     }
 }
 
-fn printed(text: &str) -> Result<Exit, Error> {
+fn print_and_succeed(text: &str) -> Result<Exit, Error> {
     output::print(text)?;
     Ok(Exit::SUCCESS)
 }
 
 /// Prints an error, and returns its exit status.
-pub(super) fn failed(error: &Error) -> Exit {
+pub(super) fn report_error(error: &Error) -> Exit {
     let line = format!("{error:#}");
     // `NO_STORE` is the only error whose advice follows a colon.
     let message = match config::advice_for_no_store(&line) {

@@ -17,9 +17,9 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let settings = session.settings()?;
-    let keep = args.keep.unwrap_or(settings.history_keep.for_gc());
+    let keep = args.keep.unwrap_or(settings.history_keep.max_age_for_gc());
 
-    let kept_by_runs = settings.history_keep.for_runs();
+    let kept_by_runs = settings.history_keep.max_age_for_runs();
     let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
     let lacks_unit = args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous;
     if has_history && lacks_unit {
@@ -31,19 +31,22 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
         session.console.advise(&format_args!(
             "if this store trims its history, runs delete entries after {}; to keep more, set \
              history-keep in the configuration file of every host",
-            output::rough(kept_by_runs)
+            output::format_duration(kept_by_runs)
         ));
     }
 
     let mut closed = 0;
     let mut waiters = 0;
     let mut entries = 0;
-    let mut progress = ProgressLine::if_slow(session.console);
+    let mut progress = ProgressLine::shown_if_slow(session.console);
     loop {
         let swept = session.ask(|store| store.sweep(keep))?;
         for row in &swept.expired {
             progress.clear();
-            output::print(&format!("expired: {}\n", output::identify(row)))?;
+            output::print(&format!(
+                "expired: {}\n",
+                output::describe_removed_lease(row)
+            ))?;
         }
         closed += swept.closed;
         waiters += swept.waiters;

@@ -7,7 +7,7 @@ use anyhow::Error;
 use crate::config::ConfigError;
 use crate::job::lease_file::LeaseFile;
 use crate::system::kernel;
-use crate::system::processes::{self, ViewFault};
+use crate::system::processes::{self, ProcFault};
 
 /// Why no job can run on this host. `dblock doctor` shows the two parts separately.
 #[derive(Debug, thiserror::Error)]
@@ -18,35 +18,35 @@ pub(super) struct UnfitHost {
 }
 
 pub(super) fn check_for_a_lease() -> Result<(), UnfitHost> {
-    kernel::check_for_a_lease().map_err(unfit_kernel)
+    kernel::check_for_a_lease().map_err(unfit_kernel_error)
 }
 
 pub(super) fn check_for_a_job() -> Result<(), Error> {
-    kernel::check_for_a_job().map_err(unfit_kernel)?;
-    processes::check_proc().map_err(unfit_proc)
+    kernel::check_for_a_job().map_err(unfit_kernel_error)?;
+    processes::check_proc().map_err(unfit_proc_error)
 }
 
-fn unfit_kernel(refused: kernel::RefusedCall) -> UnfitHost {
+fn unfit_kernel_error(refused: kernel::RefusedCall) -> UnfitHost {
     UnfitHost {
         problem: refused.to_string(),
         remedy: "use Linux 3.17 or newer, and allow the call if a sandbox filters it",
     }
 }
 
-fn unfit_proc(fault: ViewFault) -> Error {
+fn unfit_proc_error(fault: ProcFault) -> Error {
     let danger = "cannot see the processes of a job, so it could outlive its lock";
     match fault {
-        ViewFault::OtherNamespace => Error::new(UnfitHost {
+        ProcFault::OtherNamespace => Error::new(UnfitHost {
             problem: format!("{danger}: /proc belongs to another pid namespace"),
             remedy: "mount it for this one (mount -t proc proc /proc)",
         }),
-        ViewFault::NotMounted => Error::new(ConfigError::Config(format!(
+        ProcFault::NotMounted => Error::new(ConfigError::Config(format!(
             "{danger}: /proc is not mounted (mount -t proc proc /proc)"
         ))),
     }
 }
 
-pub(super) fn lease_file() -> Result<LeaseFile, Error> {
+pub(super) fn create_lease_file() -> Result<LeaseFile, Error> {
     LeaseFile::new().map_err(|error| match error.kind() {
         ErrorKind::FileTooLarge => Error::new(UnfitHost {
             problem: "the file size limit is too small for the lease file".to_owned(),

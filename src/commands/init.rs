@@ -13,7 +13,7 @@ use crate::store::{self, Feature, Initialized, Requirement, Severity, StoreError
 use crate::system::clock;
 
 /// The pause between two attempts to reach a server.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
@@ -29,7 +29,7 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
     }
 
     let state = create_tables(&mut session, args.store.connect_timeout.unwrap_or_default())?;
-    report(&mut session, state)?;
+    report_result(&mut session, state)?;
 
     if args.trim_history {
         session.ask(|store| store.enable_trimming())?;
@@ -52,15 +52,15 @@ fn create_tables(session: &mut Session, patience: Duration) -> Result<Initialize
         };
 
         let is_unreachable = matches!(error.downcast_ref(), Some(StoreError::Unreachable(_)));
-        if !is_unreachable || clock::now() + RETRY >= give_up {
+        if !is_unreachable || clock::now() + RETRY_PAUSE >= give_up {
             return Err(error);
         }
-        clock::pause(RETRY);
+        clock::pause(RETRY_PAUSE);
     }
 }
 
 /// Reports what was done and what is still missing. The exit status is unaffected, because locks work.
-fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> {
+fn report_result(session: &mut Session, state: Initialized) -> Result<(), ConfigError> {
     let console = session.console;
     let settings = session.settings()?;
     if settings.endpoint.offers().schema.is_none() && !settings.is_lock_file() {

@@ -16,7 +16,7 @@ use crate::system::clock;
 use crate::views::metrics::{NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
-    let (text, outage) = match collect(&mut session, args) {
+    let (text, outage) = match collect_metrics(&mut session, args) {
         Ok(text) => (text, None),
         // Write the outage to the file. With the last good metrics left in place, no alert would fire.
         Err(error) if is_outage(&error) => {
@@ -32,7 +32,9 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
         None => output::print(&text).map_err(Error::from),
     };
     let mail = match &args.output {
-        Some(path) => DailyMail::of_line("dblock-metrics", &path.display(), &session),
+        Some(path) => {
+            DailyMail::for_unscheduled_command("dblock-metrics", &path.display(), &session)
+        }
         None => None,
     };
 
@@ -45,7 +47,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
 
     // Limit cron's mail only if the outage was written to the metrics file.
     let mail_limit = if written.is_ok() { mail } else { None };
-    daily_mail::warn(mail_limit.as_ref(), session.console, &error);
+    daily_mail::warn_once_a_day(mail_limit.as_ref(), session.console, &error);
     Ok(Exit::of(&error))
 }
 
@@ -54,7 +56,7 @@ fn is_outage(error: &Error) -> bool {
     error.is::<StoreError>() || matches!(error.downcast_ref(), Some(ConfigError::Config(_)))
 }
 
-fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
+fn collect_metrics(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     // A scrape must not grow with every key that was ever used.
     let mut filter = RowFilter::default();
     filter.former_keys = FormerKeys::None;
@@ -67,12 +69,13 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
 
     let keys = args.keys.get();
     read_runs(session, &keys, Purpose::Display, &mut overview)?;
-    overview.judge();
+    overview.diagnose_all();
 
     let mut named = Vec::new();
     for key in &keys {
-        let last_entries = session.optional(|store| store.history(&Query::last(key, Ends::All)))?;
-        let success = session.optional(|store| last_success(store, key, &overview))?;
+        let last_entries =
+            session.ask_if_permitted(|store| store.history(&Query::last(key, Ends::All)))?;
+        let success = session.ask_if_permitted(|store| last_success(store, key, &overview))?;
         named.push(NamedKey {
             facts: overview.facts(key),
             last_end: last_entries.last().and_then(|entry| entry.end_time()),

@@ -4,8 +4,8 @@ use super::claim::Claim;
 use super::refusal::Refused;
 use crate::config::Settings;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
-use crate::job::nesting::{self, Candidate, Outer};
-use crate::lock::{Holder, Kind, SHARED};
+use crate::job::nesting::{self, Candidate, OuterLease};
+use crate::lock::{Holder, Kind, SHARED_SLOT_COUNT};
 use crate::store::retry::retry_until;
 use crate::store::{Limits, StoreError};
 
@@ -15,9 +15,9 @@ pub(super) fn enclosing_lease(
     claim: &Claim,
     reentrant: bool,
     settings: Option<&Settings>,
-    outers: &[Outer],
+    outers: &[OuterLease],
 ) -> Result<Option<(LeaseFacts, LeaseFileLocation)>, Refused> {
-    let candidates = nesting::candidates(outers, &claim.key);
+    let candidates = nesting::candidates_for_key(outers, &claim.key);
     if candidates.is_empty() {
         return Ok(None);
     }
@@ -27,7 +27,8 @@ pub(super) fn enclosing_lease(
         // No store is configured, so the command must mean the enclosing job's. Trust the lease files.
         None => held_by_lease_file(&candidates, claim),
     };
-    held.map(|held| held.enter(claim, reentrant)).transpose()
+    held.map(|held| held.try_reenter(claim, reentrant))
+        .transpose()
 }
 
 /// The lease of an enclosing job on the claimed lock.
@@ -47,7 +48,7 @@ fn held_in_store<'a>(
     let mut store = settings.endpoint.open(Limits::for_command(limit));
     let rows = retry_until(limit, |_| store.holders(Some(&claim.key)))?;
 
-    let held = nesting::surrounding(candidates, claim.slot, &rows);
+    let held = nesting::find_enclosing_holder(candidates, claim.slot, &rows);
     Ok(held.map(|(candidate, row)| EnclosingLease {
         candidate,
         slots: row.slots,
@@ -75,13 +76,13 @@ fn held_by_lease_file<'a>(
 
 impl EnclosingLease<'_> {
     /// Returns what the command needs to run under this lease, or why it may not.
-    fn enter(
+    fn try_reenter(
         &self,
         claim: &Claim,
         reentrant: bool,
     ) -> Result<(LeaseFacts, LeaseFileLocation), Refused> {
         let key = &claim.key;
-        let is_shared = self.slots == SHARED;
+        let is_shared = self.slots == SHARED_SLOT_COUNT;
         let wants_shared = claim.terms.is_shared();
         if is_shared && !wants_shared {
             let why = format!(

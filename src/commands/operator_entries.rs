@@ -16,7 +16,7 @@ pub(super) fn clear_expired(session: &mut Session, key: &Key) -> Result<bool, Er
     let mut expired = session.rows(key)?;
     expired.retain(|row| row.state == State::Expired);
     for row in &expired {
-        session.give_back(&row.grant, End::Dropped, Entry::given_back(row).as_ref())?;
+        session.release_lease(&row.grant, End::Dropped, Entry::given_back(row).as_ref())?;
     }
     Ok(!expired.is_empty())
 }
@@ -28,22 +28,22 @@ pub(super) fn record_command(
     by: Claimant,
     what: &str,
 ) -> Result<(), Error> {
-    record_next(session, &Entry::key_of_commands(key), None, |_| {
-        Entry::of_command(key, by, what)
+    append_entry(session, &Entry::operator_commands_key(key), None, |_| {
+        Entry::for_operator_command(key, by, what)
     })
 }
 
 /// Adds an entry that sorts after the key's last entry, even within the same millisecond. `make` gets
 /// the last entry's grant, because every version reads the last lease's token from the last entry.
 /// `now` is the store's time, if the caller has just read it.
-pub(super) fn record_next(
+pub(super) fn append_entry(
     session: &mut Session,
     key: &Key,
     mut now: Option<StoreTime>,
     make: impl FnOnce(&Grant) -> Entry,
 ) -> Result<(), Error> {
     let last = session
-        .optional(|store| store.history(&Query::last(key, Ends::All)))?
+        .ask_if_permitted(|store| store.history(&Query::last(key, Ends::All)))?
         .pop();
     let no_grant = Grant {
         key: key.clone(),
@@ -66,5 +66,5 @@ pub(super) fn record_next(
         });
     }
 
-    session.optional(|store| store.record(&entry))
+    session.ask_if_permitted(|store| store.record(&entry))
 }

@@ -26,11 +26,14 @@ impl Parsed {
     /// Parses the line alone. That gives the configuration file and the key, which select the defaults.
     pub(super) fn as_typed(args: &[OsString]) -> Result<Self, clap::Error> {
         let name = args.get(1).and_then(|name| name.to_str());
-        Self::by(cli::command_for(name.unwrap_or_default()), args)
+        Self::with_definition(cli::command_for(name.unwrap_or_default()), args)
     }
 
     /// Like [`Self::as_typed`], with the caller's definition of the command line.
-    pub(super) fn by(mut definition: Command, args: &[OsString]) -> Result<Self, clap::Error> {
+    pub(super) fn with_definition(
+        mut definition: Command,
+        args: &[OsString],
+    ) -> Result<Self, clap::Error> {
         let matches = definition.try_get_matches_from_mut(args)?;
 
         Ok(Self {

@@ -17,12 +17,12 @@ use crate::system::turnstile::Turnstile;
 
 /// A call to a nearby server that takes longer than this may be blocked. This is shorter than any
 /// server's row lock timeout.
-const SUSPICIOUS: Duration = Duration::from_millis(700);
+const SLOW_CALL: Duration = Duration::from_millis(700);
 /// How often to check for the probe's answer, or for room at the turnstile.
 const POLL: Duration = Duration::from_millis(100);
 
 /// Calls a store on a thread that can be abandoned.
-pub(super) fn in_background<T: Send + 'static>(
+pub(super) fn call_in_background<T: Send + 'static>(
     mut store: Box<dyn Store>,
     call: impl FnOnce(&mut dyn Store) -> T + Send + 'static,
 ) -> io::Result<Receiver<T>> {
@@ -64,8 +64,8 @@ impl<'a> BlockerProbe<'a> {
                 let since = asking_since?;
                 let endpoint = &self.settings.endpoint;
                 let overdue_at = endpoint
-                    .overdue_at(since, SUSPICIOUS)
-                    .unwrap_or((since + SUSPICIOUS).max(now + POLL));
+                    .overdue_at(since, SLOW_CALL)
+                    .unwrap_or((since + SLOW_CALL).max(now + POLL));
                 if now < overdue_at {
                     return Some(overdue_at);
                 }
@@ -74,7 +74,7 @@ impl<'a> BlockerProbe<'a> {
                 }
 
                 let store = endpoint.open(Limits::for_command(self.settings.connect_timeout));
-                match in_background(store, |store| store.blockers().unwrap_or_default()) {
+                match call_in_background(store, |store| store.blockers().unwrap_or_default()) {
                     Ok(answer) => self.phase = ProbePhase::Asking(answer),
                     Err(_) => self.finish(),
                 }
@@ -84,7 +84,9 @@ impl<'a> BlockerProbe<'a> {
                 Err(TryRecvError::Disconnected) => self.finish(),
                 Ok(blockers) => {
                     for blocker in blockers {
-                        console.waiting(&format_args!("dblock's tables are blocked by {blocker}"));
+                        console.report_waiting(&format_args!(
+                            "dblock's tables are blocked by {blocker}"
+                        ));
                     }
                     self.finish();
                 }

@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::panic;
 
-use super::dispatch::{dispatch, failed};
+use super::dispatch::{dispatch, report_error};
 use super::parsing::{ParseError, Parsed};
 use super::usage;
 use crate::cli::StoreArgs;
@@ -26,11 +26,11 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
 
     let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
         let args: Vec<OsString> = args.into_iter().collect();
-        config::protect(&args);
+        config::hide_passwords_of_process(&args);
         match parse_and_run(&args) {
             Ok(exit) => exit,
-            Err(ParseError::Usage(error)) => usage::explain(error, &args),
-            Err(ParseError::Settings(error)) => failed(&error.into()),
+            Err(ParseError::Usage(error)) => usage::print_help_or_error(error, &args),
+            Err(ParseError::Settings(error)) => report_error(&error.into()),
         }
     }));
     outcome.unwrap_or(Status::Internal.into())

@@ -8,10 +8,10 @@ use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::health::Diagnosis;
-use crate::health::mismatch::dropped;
+use crate::health::mismatch::dropped_start_warning;
 use crate::lease::acquire::{Refusal, WaitLimit};
-use crate::lock::{Holder, Key, State, Who, foremost};
-use crate::output::{self, Console, ErrorMessage, RunLine, Suggester, on_key};
+use crate::lock::{Holder, HolderDisplay, Key, State, foremost};
+use crate::output::{self, Console, ErrorMessage, RunLine, Suggester, command_for_key};
 use crate::records::{Mark, MarkKind, RunDetails};
 use crate::schedule::{Remarks, ScheduledStart, SkipReason};
 use crate::store::{StoreError, phrases};
@@ -97,19 +97,19 @@ impl Refused {
         Self::error(Status::Config, why)
     }
 
-    fn by_mark(mark: &Mark) -> Self {
+    fn from_mark(mark: &Mark) -> Self {
         let (kind, exit) = match mark.kind {
             MarkKind::Done => (RefusalKind::Served, Exit::SUCCESS),
             MarkKind::Started(_) => (RefusalKind::Overtaken, Exit::OVERTAKEN),
         };
         Self {
             kind,
-            advice: format!("; '{}' resets this", on_key("retire", &mark.key)),
-            ..Self::error(exit, output::sentences::marked(mark))
+            advice: format!("; '{}' resets this", command_for_key("retire", &mark.key)),
+            ..Self::error(exit, output::sentences::explain_mark(mark))
         }
     }
 
-    pub(super) fn of(refusal: Refusal, claim: &Claim) -> Self {
+    pub(super) fn from_refusal(refusal: Refusal, claim: &Claim) -> Self {
         let key = &claim.key;
         match refusal {
             Refusal::Busy(rows) | Refusal::Skipped(_, rows) => {
@@ -120,14 +120,18 @@ impl Refused {
                     _ => "",
                 };
                 Self {
-                    advice: format!("; {wait}see '{}'", on_key("status", key)),
-                    ..Self::busy(claim, output::held_by(key, &rows), rows.first())
+                    advice: format!("; {wait}see '{}'", command_for_key("status", key)),
+                    ..Self::busy(claim, output::explain_busy(key, &rows), rows.first())
                 }
             }
-            Refusal::Marked(mark) => Self::by_mark(&mark),
+            Refusal::Marked(mark) => Self::from_mark(&mark),
             Refusal::SlotsDiffer(rows) => {
                 let usage = match rows.iter().find(|row| row.slots != claim.terms.slots) {
-                    Some(row) => format!("in use with --slots {} by {}", row.slots, Who(row)),
+                    Some(row) => format!(
+                        "in use with --slots {} by {}",
+                        row.slots,
+                        HolderDisplay(row)
+                    ),
                     None => "in use with another number of slots".to_owned(),
                 };
                 Self::slots_differ(claim, &usage)
@@ -158,14 +162,14 @@ impl Refused {
         }
     }
 
-    pub(super) fn of_scheduled(
+    pub(super) fn for_scheduled_start(
         refusal: Refusal,
         claim: &Claim,
         refused_start: &RefusedStart<'_>,
         session: Session,
     ) -> Self {
         if let Refusal::Skipped(skip_reason, rows) = &refusal {
-            return Self::of_skipped(skip_reason, rows, claim, refused_start);
+            return Self::from_skip_reason(skip_reason, rows, claim, refused_start);
         }
 
         let key = &claim.key;
@@ -175,9 +179,11 @@ impl Refused {
             // A scheduled start has already waited for the store, so do not suggest
             // `--connect-timeout`.
             Refusal::Failed(error) => error.into(),
-            other => Self::of(other, claim),
+            other => Self::from_refusal(other, claim),
         };
-        refused.reason = refused.reason.map(|why| output::not_run(key, start, &why));
+        refused.reason = refused
+            .reason
+            .map(|why| output::explain_not_run(key, start, &why));
 
         if remarks.is_obstacle_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;
@@ -192,12 +198,12 @@ impl Refused {
             refused.explanation = format!(". {diagnosis}");
             refused.advice = format!("; do now: {}", diagnosis.advice());
         } else {
-            refused.advice = format!("; see '{}'", on_key("status", key));
+            refused.advice = format!("; see '{}'", command_for_key("status", key));
         }
         refused
     }
 
-    fn of_skipped(
+    fn from_skip_reason(
         skip_reason: &SkipReason,
         rows: &[Holder],
         claim: &Claim,
@@ -207,7 +213,7 @@ impl Refused {
         let RefusedStart { start, remarks, .. } = refused_start;
         if skip_reason.is_served()
             && let Some(mismatch) =
-                dropped(key, start, skip_reason, rows, remarks, clock::host_time())
+                dropped_start_warning(key, start, skip_reason, rows, remarks, clock::host_time())
         {
             return Self {
                 kind: RefusalKind::Dropped,
@@ -216,7 +222,7 @@ impl Refused {
             };
         }
 
-        let reason = output::skipped(key, start, skip_reason, rows);
+        let reason = output::explain_skip(key, start, skip_reason, rows);
         let mut busy = Self::busy(claim, reason, rows.first());
         let (kind, exit) = match skip_reason {
             SkipReason::Done { .. } | SkipReason::Running | SkipReason::Resolved { .. } => {
@@ -251,21 +257,21 @@ impl Refused {
         let problem = format!("{reason}{}", self.explanation);
         let line = format!("{problem}{}", self.advice);
         match self.kind {
-            _ if self.is_repeated => console.waiting(&line),
+            _ if self.is_repeated => console.report_waiting(&line),
             RefusalKind::OutOfTries {
                 notifies_cron: false,
-            } if console.mailed => console.waiting(&line),
+            } if console.mailed => console.report_waiting(&line),
             RefusalKind::OutOfTries { .. } => {
-                console.refusal(&ErrorMessage::from_line(&line, &config::user_input()))
+                console.report_refusal(&ErrorMessage::from_line(&line, &config::user_input()))
             }
             RefusalKind::Busy | RefusalKind::Overtaken => {
-                console.refusal(&ErrorMessage::new(&problem, &self.advice))
+                console.report_refusal(&ErrorMessage::new(&problem, &self.advice))
             }
             RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
             RefusalKind::Error | RefusalKind::ErrorAfterHook => {
                 console.error(&ErrorMessage::from_line(&line, &config::user_input()))
             }
-            RefusalKind::Served | RefusalKind::Excused => console.waiting(&line),
+            RefusalKind::Served | RefusalKind::Excused => console.report_waiting(&line),
         }
         self.exit
     }
@@ -273,7 +279,7 @@ impl Refused {
 
 /// The fault may be this host's alone, so the user has to check whether another host has run the job.
 fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bool) -> String {
-    let status = on_key("status", key);
+    let status = command_for_key("status", key);
     let user = config::claimant(&[], None).user;
     match rerun_line(
         key,
@@ -303,18 +309,18 @@ fn rerun_line(
     let job = config::claimant(command, None).command;
     let line = RunLine {
         job: &job,
-        directory: &config::directory()?,
+        directory: &config::working_directory()?,
         details,
         schedule: Some((start.every.clone(), start.policy.grace)),
         may_start_twice: false,
     };
-    Suggester::current().run_line(key, &line)
+    Suggester::current().run_command(key, &line)
 }
 
 /// Returns the key's diagnosis from `dblock status`. The extra connection is worthwhile only for a
 /// scheduled run, which has already waited a long time, and whose message cron mails.
 fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
-    let filter = RowFilter::of_keys(vec![key.clone()]);
+    let filter = RowFilter::for_keys(vec![key.clone()]);
     let mut overview = read_overview(&mut session.without_retries().ok()?, &filter).ok()?;
     overview.diagnoses.remove(key)
 }

@@ -10,10 +10,10 @@ use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
 use crate::health::{DiagnosisKind, Overview};
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Entry, Holder, Key, Now, State, Who};
-use crate::output::sentences::at_host;
-use crate::output::text::moment_in_zone;
-use crate::output::{self, on_key, plain};
+use crate::lock::{Entry, Holder, HolderDisplay, Key, Now, State};
+use crate::output::sentences::user_at_host;
+use crate::output::text::format_time_with_zone;
+use crate::output::{self, command_for_key, sanitize};
 use crate::records::Ledger;
 use crate::schedule::{self, ScheduleState};
 use crate::store::{self, StoreError};
@@ -27,7 +27,8 @@ pub(super) fn resolve(
         Some(pattern) => resolve_all(session, pattern, &args.rest),
         None => {
             let key = required_key(&args.rest.key)?;
-            let overview = read(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
+            let overview =
+                read_with_history(&mut session, &RowFilter::for_keys(vec![key.clone()]))?;
             resolve_one(&mut session, &overview, key, &args.rest.reason)
         }
     }
@@ -41,7 +42,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     }
 
     let filter = RowFilter::matching(Some(pattern));
-    let overview = read(&mut session, &filter)?;
+    let overview = read_with_history(&mut session, &filter)?;
     let mut resolvable = overview.keys();
     resolvable.retain(|key| {
         !Ledger::is_key(key) && !is_about_service(&overview, key) && can_be_resolved(&overview, key)
@@ -70,14 +71,14 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     }
 
     let must_confirm = !args.yes && !keys.is_empty();
-    if must_confirm && !output::confirm(&question(&overview, &keys))? {
+    if must_confirm && !output::confirm(&confirmation_prompt(&overview, &keys))? {
         console.warn(&"nothing was resolved: not confirmed");
         return Ok(Status::Usage.into());
     }
 
     // Read again, because the user may have taken a while to confirm.
     let latest = if must_confirm {
-        &read(&mut session, &filter)?
+        &read_with_history(&mut session, &filter)?
     } else {
         &overview
     };
@@ -95,14 +96,14 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     })
 }
 
-fn question(overview: &Overview, keys: &[&Key]) -> String {
+fn confirmation_prompt(overview: &Overview, keys: &[&Key]) -> String {
     let mut lines = String::new();
     for &key in keys {
         let line = match overview.diagnoses.get(key) {
             Some(diagnosis) => format!("  {key}: {}", diagnosis.kind),
             None => format!("  {key}: due, and not yet run"),
         };
-        lines += &plain(&line);
+        lines += &sanitize(&line);
         lines.push('\n');
     }
 
@@ -128,7 +129,7 @@ fn resolve_one(
     }
     if !can_be_resolved(before, key) {
         let hint = match before.diagnoses.get(key) {
-            Some(_) => format!("; see '{}'", on_key("status", key)),
+            Some(_) => format!("; see '{}'", command_for_key("status", key)),
             None => did_you_mean(session, key),
         };
         console.warn(&format_args!("\"{key}\" has nothing to resolve{hint}"));
@@ -136,9 +137,9 @@ fn resolve_one(
     }
 
     let who = config::claimant(&["dblock".into(), "resolve".into()], None);
-    let by = at_host(&who);
+    let by = user_at_host(&who);
     let rule = |rows: &mut Rows, now| {
-        schedule::resolve(rows, &by, reason, now).map(|()| Afterwards::of(rows, now))
+        schedule::resolve(rows, &by, reason, now).map(|()| Afterwards::from_rows(rows, now))
     };
     let answers = session.write(|store, _| store::amend(store, key, rule))?;
     // The last answer is that of the last attempt, after any concurrent change.
@@ -155,13 +156,16 @@ fn resolve_one(
     if has_expired_lease {
         operator_entries::clear_expired(session, key)?;
     }
-    operator_entries::record_next(session, key, now, |grant| {
+    operator_entries::append_entry(session, key, now, |grant| {
         Entry::resolution(grant, who, reason)
     })?;
 
     let mut line = format!("\"{key}\" is resolved");
     if let (Some(due_at), Some(now)) = (due_at, now) {
-        line += &format!("; it is due again at {}", moment_in_zone(due_at, now));
+        line += &format!(
+            "; it is due again at {}",
+            format_time_with_zone(due_at, now)
+        );
     }
     console.notice(&line);
     Ok(Exit::SUCCESS)
@@ -175,18 +179,19 @@ struct Afterwards {
 }
 
 impl Afterwards {
-    fn of(rows: &Rows, now: Now) -> Self {
+    fn from_rows(rows: &Rows, now: Now) -> Self {
         let holders = rules::holders(rows, now);
         Self {
             now: now.store_time(),
             has_expired_lease: holders.iter().any(|row| row.state == State::Expired),
-            due_at: ScheduleState::of(rows, now).map(|state| state.job.first_open_due_time()),
+            due_at: ScheduleState::from_rows(rows, now)
+                .map(|state| state.job.first_open_due_time()),
         }
     }
 }
 
 /// Reads the keys. Without their history, some would seem to have nothing to resolve.
-fn read(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
+fn read_with_history(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let overview = read_overview(session, filter)?;
     match &overview.unread {
         Some(unread) => Err(StoreError::Unavailable(format!("cannot read {unread}")).into()),
@@ -198,7 +203,7 @@ fn read(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
 fn is_about_service(overview: &Overview, key: &Key) -> bool {
     let diagnosis = overview.diagnoses.get(key);
     overview.facts(key).is_only_a_service()
-        || diagnosis.is_some_and(|it| it.kind == DiagnosisKind::Down)
+        || diagnosis.is_some_and(|diagnosis| diagnosis.kind == DiagnosisKind::Down)
 }
 
 fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
@@ -212,22 +217,22 @@ fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
     let facts = overview.facts(key);
     facts
         .schedule
-        .is_some_and(|state| state.job.has_troubled_due_time(facts.rows))
+        .is_some_and(|state| state.job.needs_resolving(facts.rows))
 }
 
 fn running_job<'a>(overview: &'a Overview, key: &Key) -> Option<&'a Holder> {
     overview
         .rows_of(key)
         .iter()
-        .find(|row| schedule::may_have_job(row))
+        .find(|row| schedule::may_have_processes(row))
 }
 
 fn refuse_running(session: &Session, run: &Holder) -> Exit {
     let key = &run.grant.key;
     session.console.warn(&format_args!(
         "\"{key}\" cannot be resolved while its job is running on {}; see '{}'",
-        Who(run),
-        on_key("status", key)
+        HolderDisplay(run),
+        command_for_key("status", key)
     ));
     Status::Busy.into()
 }
@@ -235,7 +240,7 @@ fn refuse_running(session: &Session, run: &Holder) -> Exit {
 fn refuse_service(session: &Session, key: &Key) -> Exit {
     session.console.warn(&format_args!(
         "\"{key}\" is a service, and cannot be resolved; start it again or, if it was removed, run '{}'",
-        on_key("retire", key)
+        command_for_key("retire", key)
     ));
     Status::NotHeld.into()
 }

@@ -10,7 +10,7 @@ use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lock::{Entry, Key};
 use crate::output;
-use crate::output::sentences::missed_times;
+use crate::output::sentences::format_missed_times;
 use crate::records::Repeats;
 use crate::records::journal::Missed;
 use crate::store::Declarations;
@@ -19,8 +19,10 @@ use crate::system::clock;
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let key = required_key(&args.key)?;
     let console = session.console;
-    let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
-    let declared = session.optional(|store| store.declarations(Some(key)))?;
+    let has_marks = !session
+        .ask_if_permitted(|store| store.marks(key))?
+        .is_empty();
+    let declared = session.ask_if_permitted(|store| store.declarations(Some(key)))?;
 
     session.write(|store, _| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
@@ -31,7 +33,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     }
 
     let had_expired = operator_entries::clear_expired(&mut session, key)?;
-    let overview = read_overview(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
+    let overview = read_overview(&mut session, &RowFilter::for_keys(vec![key.clone()]))?;
     let has_failed = overview.facts(key).past.failures > 0;
     // Check the diagnosis too: a single failure counts as trouble only for a scheduled job.
     let is_failing = has_failed && overview.diagnoses.contains_key(key);
@@ -45,7 +47,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 
     let who = config::claimant(&["dblock".into(), "retire".into()], None);
     if has_failed {
-        operator_entries::record_next(&mut session, key, None, |grant| {
+        operator_entries::append_entry(&mut session, key, None, |grant| {
             Entry::retirement(grant, who)
         })?;
     } else {
@@ -67,7 +69,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     }
 
     if let Some(gap) = unreported_gap(&declared) {
-        let times = missed_times(gap, clock::host_time());
+        let times = format_missed_times(gap, clock::host_time());
         console.advise(&format_args!(
             "you will no longer be alerted about its missed runs; most recently, it had no success {times}"
         ));
@@ -78,7 +80,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 
 /// Returns the last missed due times if no alert has reported them. Retiring deletes them with the schedule.
 fn unreported_gap(declared: &Declarations) -> Option<Missed> {
-    let gap = declared.schedules.first()?.missed()?;
+    let gap = declared.schedules.first()?.last_gap()?;
     if gap.is_notified { None } else { Some(gap) }
 }
 

@@ -54,7 +54,7 @@ pub(super) fn last_grant<'a>(
 
 /// Returns how far back to read a key's skip counters: at least to the key's last grant, if known.
 /// The result is rounded up to a power of two in hours, so that many keys can share a query.
-pub(super) fn reach_of_skips(rows: &[Holder], ended: &[Entry]) -> Option<Duration> {
+pub(super) fn skip_counter_lookback(rows: &[Holder], ended: &[Entry]) -> Option<Duration> {
     let now = clock::host_time().taken_as_store_time();
     let of_rows = rows
         .iter()
@@ -72,19 +72,19 @@ pub(super) fn reach_of_skips(rows: &[Holder], ended: &[Entry]) -> Option<Duratio
 }
 
 /// How many skip counters to read for one key: enough for months of constant contention.
-const COUNTERS: u32 = 10_000;
+const MAX_SKIP_COUNTERS: u32 = 10_000;
 
 impl Session {
     pub(super) fn new(invocation: &Invocation, sources: Sources) -> Self {
-        let mut session = Self::with(invocation.store(), sources);
+        let mut session = Self::from_store_args(invocation.store(), sources);
         session.console.reviews_input = reviews_input(invocation);
-        session.need = need(invocation);
+        session.need = required_capability(invocation);
         session.replica_reads = replica_reads(invocation);
         session
     }
 
     /// Returns a session for a command that requires no particular store capability.
-    pub(super) fn with(args: Option<&StoreArgs>, sources: Sources) -> Self {
+    pub(super) fn from_store_args(args: Option<&StoreArgs>, sources: Sources) -> Self {
         Self {
             console: Console {
                 quiet: args.is_some_and(|args| args.quiet),
@@ -122,9 +122,7 @@ impl Session {
             // The URL may have been appended to the file, and so stand in a section.
             self.sources.file()?.check_sections()?;
         }
-        self.settings
-            .as_deref()
-            .ok_or_else(config::nothing_configured)
+        self.settings.as_deref().ok_or_else(config::no_store_error)
     }
 
     /// Returns the settings if a store is configured.
@@ -132,7 +130,7 @@ impl Session {
         if self.settings.is_none()
             && let Some(settings) = self.sources.settings()?
         {
-            self.print_doubts(&settings)?;
+            self.print_settings_warnings(&settings)?;
             if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));
             }
@@ -141,7 +139,7 @@ impl Session {
         Ok(self.settings.as_deref())
     }
 
-    fn print_doubts(&self, settings: &Settings) -> Result<(), ConfigError> {
+    fn print_settings_warnings(&self, settings: &Settings) -> Result<(), ConfigError> {
         for warning in &settings.warnings {
             self.console.warn(&format_args!("warning: {warning}"));
         }
@@ -158,10 +156,10 @@ impl Session {
 
     /// Returns the store, for calls that must not be retried.
     pub(super) fn store(&mut self) -> Result<&mut dyn Store, Error> {
-        Ok(&mut *self.opened()?.store)
+        Ok(&mut *self.ensure_open()?.store)
     }
 
-    fn opened(&mut self) -> Result<&mut OpenStore, Error> {
+    fn ensure_open(&mut self) -> Result<&mut OpenStore, Error> {
         let opened = match self.store.take() {
             Some(opened) => opened,
             None => self.open()?,
@@ -184,7 +182,7 @@ impl Session {
 
     /// Returns a session that never retries, for callers that poll anyway.
     pub(super) fn without_retries(mut self) -> Result<Self, Error> {
-        self.opened()?.retry_limit = Duration::ZERO;
+        self.ensure_open()?.retry_limit = Duration::ZERO;
         Ok(self)
     }
 
@@ -193,21 +191,21 @@ impl Session {
         &mut self,
         mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
-        self.ask_again(|store, _| call(store))
+        self.ask_with_retry_flag(|store, _| call(store))
     }
 
     /// Like `ask`, but tells the call whether an earlier attempt may have taken effect.
-    pub(super) fn ask_again<T>(
+    pub(super) fn ask_with_retry_flag<T>(
         &mut self,
         mut call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
-        let OpenStore { store, retry_limit } = self.opened()?;
+        let OpenStore { store, retry_limit } = self.ensure_open()?;
         let answer = retry::retry_until(*retry_limit, |doubtful| call(&mut **store, doubtful));
         self.warn_of_replica();
         Ok(answer?)
     }
 
-    /// Like `ask_again`, for a write that later starts rely on, such as a block. It is repeated until
+    /// Like `ask_with_retry_flag`, for a write that later starts rely on, such as a block. It is repeated until
     /// the replicas confirm it. If they never do, the command goes on with a warning.
     pub(super) fn write<T>(
         &mut self,
@@ -215,11 +213,11 @@ impl Session {
     ) -> Result<T, Error> {
         // `block --match` must not wait for a missing replica once for each key.
         if self.has_unconfirmed_write {
-            return self.ask_again(call);
+            return self.ask_with_retry_flag(call);
         }
 
-        let OpenStore { store, retry_limit } = self.opened()?;
-        let written = retry::write(&mut **store, *retry_limit, call)?;
+        let OpenStore { store, retry_limit } = self.ensure_open()?;
+        let written = retry::write_durably(&mut **store, *retry_limit, call)?;
         if let Some(why) = written.unconfirmed {
             self.has_unconfirmed_write = true;
             self.console.warn(&format_args!(
@@ -271,7 +269,7 @@ impl Session {
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.
-    pub(super) fn optional<T: Default>(
+    pub(super) fn ask_if_permitted<T: Default>(
         &mut self,
         mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
@@ -285,17 +283,17 @@ impl Session {
     pub(super) fn skipped_in_a_row(&mut self, key: &Key) -> Result<u64, Error> {
         let keys = [key.clone()];
         let last = Query::last(key, Ends::All);
-        let ended = self.optional(|store| store.history(&last))?;
+        let ended = self.ask_if_permitted(|store| store.history(&last))?;
         let held = self.rows(key)?;
 
-        let reach = reach_of_skips(&held, &ended);
-        let counters = self.ask(|store| store.skips(&keys, reach, COUNTERS))?;
+        let reach = skip_counter_lookback(&held, &ended);
+        let counters = self.ask(|store| store.skips(&keys, reach, MAX_SKIP_COUNTERS))?;
         Ok(lock::skipped_in_a_row(&counters, last_grant(&held, &ended)))
     }
 
     /// Releases a lease. If an attempt's outcome is unknown and the retry finds the row gone, the
     /// release counts as successful.
-    pub(super) fn give_back(
+    pub(super) fn release_lease(
         &mut self,
         grant: &Grant,
         end: End,
@@ -327,7 +325,7 @@ fn reviews_input(invocation: &Invocation) -> bool {
 }
 
 /// Returns the store capability that the command requires, and the option that requires it.
-fn need(invocation: &Invocation) -> Option<(&'static str, Requirement)> {
+fn required_capability(invocation: &Invocation) -> Option<(&'static str, Requirement)> {
     let history = Requirement::Feature(Feature::History);
     Some(match invocation {
         Invocation::Run(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
@@ -363,7 +361,11 @@ mod tests {
             let words = ["dblock"].into_iter().chain(line.split(' '));
             let matches = cli::command().try_get_matches_from(words).expect(line);
             let invocation = Invocation::from_arg_matches(&matches).expect(line);
-            assert_eq!(need(&invocation), Some((option, needed)), "{line}");
+            assert_eq!(
+                required_capability(&invocation),
+                Some((option, needed)),
+                "{line}"
+            );
         }
     }
 }

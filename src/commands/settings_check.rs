@@ -13,13 +13,13 @@ use crate::config::{Settings, Sources};
 use crate::store::{self, Requirement};
 
 /// Returns why the configuration file makes `dblock run` with these options fail. It connects to nothing.
-pub(super) fn refusal(sources: &Sources, options: &[String]) -> Option<String> {
-    refusals(sources, &cli::command_for("run"), [options.to_vec()]).pop_first()
+pub(super) fn settings_error(sources: &Sources, options: &[String]) -> Option<String> {
+    settings_errors(sources, &cli::command_for("run"), [options.to_vec()]).pop_first()
 }
 
 /// Returns why the configuration file makes `dblock run` fail for any of the keys that it has
 /// defaults for. It connects to nothing.
-pub(super) fn refusals_for_all_keys(sources: &Sources) -> BTreeSet<String> {
+pub(super) fn settings_errors_for_all_keys(sources: &Sources) -> BTreeSet<String> {
     // The jobs' lines are unknown, and may have what a setting requires, such as `--slots` for `slot-by`.
     let definition = cli::command_for("run").mut_subcommand("run", |run| {
         run.mut_args(|option| option.requires(Resettable::Reset))
@@ -31,10 +31,10 @@ pub(super) fn refusals_for_all_keys(sources: &Sources) -> BTreeSet<String> {
         keys.extend(file.patterns());
     }
     let lines = keys.iter().map(|key| vec![format!("--key={key}")]);
-    refusals(sources, &definition, lines)
+    settings_errors(sources, &definition, lines)
 }
 
-fn refusals(
+fn settings_errors(
     sources: &Sources,
     definition: &Command,
     lines: impl IntoIterator<Item = Vec<String>>,
@@ -74,7 +74,7 @@ fn conflict(
     args.extend(["--", "job"].map(OsString::from));
 
     // A line that is wrong by itself says nothing about the file.
-    let typed = Parsed::by(definition.clone(), &args).ok()?;
+    let typed = Parsed::with_definition(definition.clone(), &args).ok()?;
     let ttl = match typed
         .with_defaults(&args, sources)
         .map(|parsed| parsed.invocation)
@@ -121,7 +121,10 @@ pub(super) mod tests {
     fn sections_are_checked_in_linear_time() {
         proportion::assert_linear("a file with many sections", 8, |count| {
             let file = file_with_sections(count);
-            assert_eq!(refusals_for_all_keys(&sources(&file)), BTreeSet::new());
+            assert_eq!(
+                settings_errors_for_all_keys(&sources(&file)),
+                BTreeSet::new()
+            );
         });
     }
 
@@ -134,8 +137,11 @@ pub(super) mod tests {
             for section in ["[run]", "[[key]]\nmatch = 'k'"] {
                 let file = file_with(&format!("{section}\n{setting}"));
                 let sources = sources(&file);
-                assert_eq!(refusal(&sources, &["--key=k".into(), option.into()]), None);
-                assert_eq!(refusals_for_all_keys(&sources), BTreeSet::new());
+                assert_eq!(
+                    settings_error(&sources, &["--key=k".into(), option.into()]),
+                    None
+                );
+                assert_eq!(settings_errors_for_all_keys(&sources), BTreeSet::new());
             }
         }
     }
@@ -143,7 +149,7 @@ pub(super) mod tests {
     #[test]
     fn a_known_line_has_to_have_the_option_that_a_setting_requires() {
         let file = file_with("[run]\nslot-by = 'a'");
-        let why = refusal(&sources(&file), &["--key=k".into()]).expect("a refusal");
+        let why = settings_error(&sources(&file), &["--key=k".into()]).expect("a refusal");
         assert!(why.contains("--slots"), "{why}");
     }
 }

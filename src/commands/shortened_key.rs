@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::probe::in_background;
+use super::probe::call_in_background;
 use crate::config::Settings;
 use crate::crontab::without_checksum;
 use crate::lock::Key;
@@ -28,7 +28,7 @@ fn running_job_that_begins_with(key: &Key, settings: &Settings) -> Option<Key> {
     let limits = Limits::for_command(settings.connect_timeout);
     let store = settings.endpoint.open(limits);
     let after = (key.clone(), u16::MAX);
-    let answer = in_background(store, move |store| store.page(Some(&after), ROWS)).ok()?;
+    let answer = call_in_background(store, move |store| store.page(Some(&after), ROWS)).ok()?;
     let page = answer.recv_timeout(TIME_LIMIT).ok()?.ok()?;
 
     let prefix = format!("{key}-");

@@ -25,11 +25,11 @@ thread_local! {
 pub(crate) fn execute(words: &[String]) -> Exit {
     let invocation = &*parse(words);
     dispatch::execute(invocation, session(invocation))
-        .unwrap_or_else(|error| dispatch::failed(&error))
+        .unwrap_or_else(|error| dispatch::report_error(&error))
 }
 
 /// Begins a `dblock run`.
-pub(crate) fn start(words: &[String]) -> SimulatedRun {
+pub(crate) fn start_run(words: &[String]) -> SimulatedRun {
     let invocation = &*parse(words);
     let Invocation::Run(args) = invocation else {
         panic!("{words:?} is no run");

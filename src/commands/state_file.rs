@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
 
-use super::destination::exchange;
+use super::destination::write_and_rename;
 use crate::config;
 
 pub(super) struct StateFile {
@@ -18,7 +18,7 @@ pub(super) struct StateFile {
 impl StateFile {
     /// Returns the file named after the first of the `subjects`, with the other subjects as fallback
     /// names. The names are a stored format.
-    pub(super) fn about(prefix: &str, host: &str, subjects: &[String]) -> Self {
+    pub(super) fn new(prefix: &str, host: &str, subjects: &[String]) -> Self {
         let mut paths = Vec::new();
         for subject in subjects {
             // Several hosts may share a home directory.
@@ -35,7 +35,7 @@ impl StateFile {
     pub(super) fn read<T>(&self, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         self.paths
             .iter()
-            .find_map(|path| parse(own_text(path)?.trim()))
+            .find_map(|path| parse(read_if_owned(path)?.trim()))
     }
 
     /// Returns the texts of the files with a prefix, whatever their subjects and hosts.
@@ -57,7 +57,7 @@ impl StateFile {
             };
             for entry in entries.flatten() {
                 if entry.file_name().to_string_lossy().starts_with(prefix)
-                    && let Some(text) = own_text(&entry.path())
+                    && let Some(text) = read_if_owned(&entry.path())
                 {
                     texts.push(text);
                 }
@@ -101,12 +101,12 @@ fn write_line(path: &Path, line: &str) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
-    exchange(path, &format!("{line}\n"))
+    write_and_rename(path, &format!("{line}\n"))
 }
 
 /// Reads a file only if this user owns it. In a shared directory, another user's file must not
 /// suppress this user's messages.
-fn own_text(path: &Path) -> Option<String> {
+fn read_if_owned(path: &Path) -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.files.get(path).cloned());
 
@@ -129,14 +129,14 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("file");
         fs::write(&file, "state").expect("a file");
-        assert_eq!(own_text(&file).as_deref(), Some("state"));
+        assert_eq!(read_if_owned(&file).as_deref(), Some("state"));
 
         let link = directory.path().join("link");
         symlink(&file, &link).expect("a link");
-        assert_eq!(own_text(&link), None);
+        assert_eq!(read_if_owned(&link), None);
 
         if chown(&file, Some(geteuid().as_raw() + 1), None).is_ok() {
-            assert_eq!(own_text(&file), None);
+            assert_eq!(read_if_owned(&file), None);
         } else {
             skipped("only root can give a file away");
         }

@@ -35,7 +35,7 @@ const OWN_TTL: Duration = Duration::from_secs(30);
 
 /// Acquires, renews and releases a lease on a unique key. Returns `None` if the server grants
 /// nothing yet, as just after a restart.
-pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
+pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     let owner = Owner::generate();
     let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable)?;
     let ttl = Ttl::new(OWN_TTL).map_err(unavailable)?;

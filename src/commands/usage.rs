@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-use super::crontab::pass_through;
+use super::crontab::pass_crontab_through;
 use super::parsing::first_paragraph;
 use crate::cli;
 use crate::exit::{Exit, Status};
@@ -13,7 +13,7 @@ use crate::output::{self, Console, ErrorMessage};
 use crate::url;
 
 /// Prints the requested help, or one line about what is wrong with the command line.
-pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
+pub(super) fn print_help_or_error(error: clap::Error, args: &[OsString]) -> Exit {
     if args.iter().skip(1).eq(["help", "connection"]) {
         return print_help(&cli::connection());
     }
@@ -26,18 +26,18 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
 
     let command = subcommand(args);
     if command.is_none() && error.kind() == ErrorKind::MissingSubcommand {
-        output::explain(&cli::first_steps());
+        output::print_to_stderr(&cli::first_steps());
         return Status::Usage.into();
     }
     if command == Some("crontab") {
-        pass_through(args);
+        pass_crontab_through(args);
     }
 
     let advice = pointer_to_help(command);
     let line = mistake_with_tip(&error, args, command) + &advice;
-    let line = redacted(&masking::without_passwords(&line));
+    let line = mask_url_login(&masking::without_passwords(&line));
 
-    Console::default().error(&ErrorMessage::ending_in(&line, &advice));
+    Console::default().error(&ErrorMessage::from_line_and_advice(&line, &advice));
     Status::Usage.into()
 }
 
@@ -131,7 +131,7 @@ fn other_tip(error: &clap::Error) -> Option<String> {
 
 /// Masks the text between `://` and `@`: clap quotes unexpected arguments, and a misplaced
 /// URL may contain a password.
-fn redacted(line: &str) -> String {
+fn mask_url_login(line: &str) -> String {
     if let Some((before, rest)) = url::split_scheme(line)
         && let Some(login) = url::longest_login(rest.as_bytes())
         && !login.is_empty()
@@ -149,10 +149,10 @@ mod tests {
     fn urls_in_the_wrong_place_lose_their_login() {
         let line = "unexpected argument 'mysql://u:p w@x@h/d' found";
         assert_eq!(
-            redacted(line),
+            mask_url_login(line),
             "unexpected argument 'mysql://***@h/d' found"
         );
-        assert_eq!(redacted("a sqlite:x"), "a sqlite:x");
-        assert_eq!(redacted("mysql://h/d"), "mysql://h/d");
+        assert_eq!(mask_url_login("a sqlite:x"), "a sqlite:x");
+        assert_eq!(mask_url_login("mysql://h/d"), "mysql://h/d");
     }
 }

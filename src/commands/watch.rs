@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::unistd::{getpgrp, tcgetpgrp};
 
-use super::destination::screen;
+use super::destination::stdout_screen;
 use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::config;
@@ -24,22 +24,25 @@ use crate::system::signals::{Interrupt, Relay, Sig};
 use crate::system::{clock, signals};
 use crate::views;
 use crate::views::status;
-use crate::views::watch::{ENTER, LEAVE, WatchContent, WatchView, changes, redrawn};
+use crate::views::watch::{
+    ENTER_ALTERNATE_SCREEN, LEAVE_ALTERNATE_SCREEN, WatchContent, WatchView, frame_diff,
+    full_redraw,
+};
 
 /// Time between two snapshots.
-const EVERY: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// How long an answer may wait to be drawn, in milliseconds.
 const REDRAW_DELAY: u8 = 50;
 /// Number of runs below a card.
-const RUNS: u32 = 50;
+const RUNS_BELOW_CARD: u32 = 50;
 
 pub(super) fn watch(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let mut session = session.without_retries()?;
-    session.redraws = screen().is_some();
+    session.redraws = stdout_screen().is_some();
     if config::has_screen() && is_in_foreground() {
-        interact(session, filter)
+        run_full_screen(session, filter)
     } else {
-        repeat(session, filter)
+        print_repeatedly(session, filter)
     }
 }
 
@@ -50,7 +53,7 @@ fn is_in_foreground() -> bool {
 
 /// Prints the text every second, in place on a terminal. An error is shown above the last
 /// text and is not fatal, because the user wants to see the database come back.
-fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
+fn print_repeatedly(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut last = String::new();
     loop {
@@ -61,20 +64,20 @@ fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
         }
         text += &last;
 
-        if let Some(screen) = screen() {
+        if let Some(screen) = stdout_screen() {
             if let Some(warning) = &session.replica_warning {
                 text = format!("{warning}\n{text}");
             }
-            text = redrawn(&text, screen);
+            text = full_redraw(&text, screen);
         }
 
-        match output::deliver(&text) {
+        match output::print_or_fail(&text) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(Exit::SUCCESS),
             Err(error) => return Err(error.into()),
         }
 
-        let is_interrupted = interrupt.wait(EVERY);
+        let is_interrupted = interrupt.wait(REFRESH_INTERVAL);
         if is_interrupted {
             return Ok(Exit::SUCCESS);
         }
@@ -82,13 +85,13 @@ fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
 }
 
 /// Shows the screen until the user quits, a signal ends it, or the terminal is gone.
-fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
+fn run_full_screen(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let mut relay = Relay::install().context("cannot install signal handlers")?;
     let mut poller = Poller::start(session, filter.clone()).context("cannot start a thread")?;
     let mut view = WatchView::new(filter.card_key().cloned());
     let mut terminal: Option<FullScreen> = None;
 
-    while let Some(screen) = screen() {
+    while let Some(screen) = stdout_screen() {
         if !is_in_foreground() {
             terminal = None;
         } else if terminal.is_none() {
@@ -96,16 +99,16 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
         }
 
         if let Some(terminal) = &mut terminal {
-            for press in terminal.keyboard.presses()? {
-                let goes_on = view.press(press);
+            for press in terminal.keyboard.read_presses()? {
+                let goes_on = view.handle_press(press);
                 if !goes_on {
                     return Ok(Exit::SUCCESS);
                 }
             }
 
             poller.refresh(&mut view, screen)?;
-            let frame = view.frame(screen, clock::now());
-            output::deliver(changes(&terminal.drawn, &frame))?;
+            let frame = view.render_frame(screen, clock::now());
+            output::print_or_fail(frame_diff(&terminal.drawn, &frame))?;
             terminal.drawn = frame;
         }
 
@@ -150,7 +153,7 @@ struct FullScreen {
 impl FullScreen {
     fn enter() -> io::Result<Self> {
         let keyboard = Keyboard::take()?;
-        output::deliver(ENTER)?;
+        output::print_or_fail(ENTER_ALTERNATE_SCREEN)?;
         Ok(Self {
             keyboard,
             drawn: Vec::new(),
@@ -160,7 +163,7 @@ impl FullScreen {
 
 impl Drop for FullScreen {
     fn drop(&mut self) {
-        output::deliver(LEAVE).ok();
+        output::print_or_fail(LEAVE_ALTERNATE_SCREEN).ok();
     }
 }
 
@@ -191,7 +194,7 @@ impl Poller {
             signals::leave_to_other_threads();
             for subject in inbox {
                 let began = clock::now();
-                let content = read(&mut session, &filter, subject);
+                let content = read_content(&mut session, &filter, subject);
                 let snapshot = Snapshot {
                     began,
                     content: content.map_err(|error| format!("{error:#}")),
@@ -217,7 +220,7 @@ impl Poller {
                 if let Some(warning) = snapshot.replica_warning {
                     view.warn(&warning);
                 }
-                self.again_at = Some(clock::now() + EVERY);
+                self.again_at = Some(clock::now() + REFRESH_INTERVAL);
             }
             Err(TryRecvError::Empty) => {}
             Err(TryRecvError::Disconnected) => bail!("the thread that reads the store has died"),
@@ -227,7 +230,7 @@ impl Poller {
             // The last request has not been answered yet.
             return Ok(());
         };
-        let subject = (view.opened().cloned(), screen);
+        let subject = (view.opened_key().cloned(), screen);
         let is_new = self.asked.as_ref() != Some(&subject);
         if is_new || clock::now() >= again_at {
             self.requests.send(subject.clone())?;
@@ -238,7 +241,7 @@ impl Poller {
     }
 }
 
-fn read(
+fn read_content(
     session: &mut Session,
     filter: &RowFilter,
     subject: Subject,
@@ -246,17 +249,20 @@ fn read(
     let (key, screen) = subject;
     let Some(key) = key else {
         let overview = listing::read_overview(session, filter)?;
-        return Ok(WatchContent::List(status::lines(&overview, Some(screen))));
+        return Ok(WatchContent::List(status::keyed_lines(
+            &overview,
+            Some(screen),
+        )));
     };
 
     let overview =
-        listing::read_overview_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
+        listing::read_overview_with_output(session, &RowFilter::for_keys(vec![key.clone()]))?;
     // The view wraps the card itself.
-    let mut text = status::card(&key, &overview, None, None);
+    let mut text = status::render_card(&key, &overview, None, None);
 
     let mut query = Query::last(&key, Ends::All);
-    query.limit = RUNS;
-    let mut runs = session.optional(|store| store.history(&query))?;
+    query.limit = RUNS_BELOW_CARD;
+    let mut runs = session.ask_if_permitted(|store| store.history(&query))?;
     if !runs.is_empty() {
         runs.reverse();
         text.push('\n');

@@ -90,14 +90,14 @@ pub enum Incoming {
 }
 
 impl Incoming {
-    pub(super) fn of(event: &events::Incoming) -> Self {
+    pub(super) fn from_current(event: &events::Incoming) -> Self {
         match event {
             events::Incoming::Signal(sig) => Self::Signal(*sig),
             events::Incoming::Readable => Self::Guard,
             events::Incoming::Answer(answer) => Self::Answer(Answer {
                 sent: answer.sent,
                 connected: answer.connected.clone(),
-                reply: Reply::of(answer.reply.clone()),
+                reply: Reply::from_current(answer.reply.clone()),
             }),
             events::Incoming::Timer => Self::Timer,
         }
@@ -105,7 +105,7 @@ impl Incoming {
 }
 
 impl Reply {
-    fn of(reply: call::Reply) -> Self {
+    fn from_current(reply: call::Reply) -> Self {
         match reply {
             call::Reply::Acquired(result) => Self::Acquired(result),
             call::Reply::Looked(result) => Self::Looked(result),

@@ -14,11 +14,11 @@ use std::time::Duration;
 use clap::builder::{Resettable, StyledStr};
 use clap::{Arg, Args, Parser, Subcommand};
 
-use crate::cli::values::{exit_status, slots};
+use crate::cli::values::{parse_exit_status, parse_slots};
 use crate::cli::{
     self, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs,
     ForceReleaseArgs, GcArgs, HistoryArgs, KeyOnlyArgs, LeftoversArg, LockArgs, MetricsArgs,
-    ReleaseArgs, RenewArgs, RetireArgs, StatusArgs, StoreArgs, every,
+    ReleaseArgs, RenewArgs, RetireArgs, StatusArgs, StoreArgs, parse_every,
 };
 use crate::durations::{duration, positive_duration};
 use crate::lock::Key;
@@ -28,8 +28,8 @@ use crate::schedule::Every;
 #[command(
     name = "dblock",
     version,
-    about = borrowed(CURRENT.get_about()),
-    long_about = borrowed(CURRENT.get_long_about()),
+    about = to_resettable(CURRENT.get_about()),
+    long_about = to_resettable(CURRENT.get_long_about()),
     max_term_width = 100,
     subcommand_required = true,
     arg_required_else_help = false
@@ -96,13 +96,13 @@ impl Command {
 pub struct RunArgs {
     #[command(flatten)]
     pub lock: LockArgs,
-    #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock", conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"],
+    #[arg(long, value_name = "WHEN", value_parser = parse_every, help_heading = "Lock", conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"],
         help = run_help("every"), long_help = run_long_help("every"))]
     pub every: Option<Every>,
-    #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock",
+    #[arg(long, value_name = "N", value_parser = parse_slots, help_heading = "Lock",
         help = run_help("tries"))]
     pub tries: Option<u16>,
-    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job",
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = parse_exit_status, help_heading = "Job",
         help = run_help("success_exit"))]
     pub success_exit: Vec<u8>,
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job",
@@ -179,18 +179,18 @@ fn with_description(command: clap::Command) -> clap::Command {
     let name = command.get_name();
     match CURRENT.find_subcommand(name) {
         Some(current) if Command::has_subcommand(name) => command
-            .about(borrowed(current.get_about()))
-            .long_about(borrowed(current.get_long_about())),
+            .about(to_resettable(current.get_about()))
+            .long_about(to_resettable(current.get_long_about())),
         _ => command,
     }
 }
 
 fn run_help(id: &str) -> Resettable<StyledStr> {
-    borrowed(run_option(id).and_then(Arg::get_help))
+    to_resettable(run_option(id).and_then(Arg::get_help))
 }
 
 fn run_long_help(id: &str) -> Resettable<StyledStr> {
-    borrowed(run_option(id).and_then(Arg::get_long_help))
+    to_resettable(run_option(id).and_then(Arg::get_long_help))
 }
 
 fn run_option(id: &str) -> Option<&'static Arg> {
@@ -198,7 +198,7 @@ fn run_option(id: &str) -> Option<&'static Arg> {
     run.get_arguments().find(|option| option.get_id() == id)
 }
 
-fn borrowed(text: Option<&StyledStr>) -> Resettable<StyledStr> {
+fn to_resettable(text: Option<&StyledStr>) -> Resettable<StyledStr> {
     text.cloned().into()
 }
 

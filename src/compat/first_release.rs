@@ -123,7 +123,7 @@ pub fn obtain(
     keeper: &mut keeper::Keeper,
     around: &mut impl Surroundings,
 ) -> io::Result<Result<Granted, Refusal>> {
-    let wanted = acquire::Wanted {
+    let wanted = acquire::AcquireParams {
         key: wanted.key,
         ttl: wanted.ttl,
         terms: wanted.terms,
@@ -175,7 +175,9 @@ impl Surroundings for Option<&CancelHandle> {
 
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
         match incoming {
-            Incoming::Guard => AcquireObserver::ends(self, &events::Incoming::Readable),
+            Incoming::Guard => {
+                AcquireObserver::cancelling_signal(self, &events::Incoming::Readable)
+            }
             Incoming::Signal(_) | Incoming::Answer(_) | Incoming::Timer => None,
         }
     }
@@ -193,11 +195,11 @@ impl<S: Surroundings> AcquireObserver for AsObserver<'_, S> {
         self.0.bell()
     }
 
-    fn ends(&mut self, incoming: &events::Incoming) -> Option<Sig> {
-        self.0.ends(&Incoming::of(incoming))
+    fn cancelling_signal(&mut self, incoming: &events::Incoming) -> Option<Sig> {
+        self.0.ends(&Incoming::from_current(incoming))
     }
 
-    fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
+    fn show_progress(&mut self, machine: &Acquisition) -> Option<Tick> {
         self.0.show(machine)
     }
 }

@@ -18,7 +18,7 @@ struct Readers {
 
 impl Readers {
     fn advice_for_secret(&self) -> String {
-        format!("{}; {}", self.clause, self.switch_user())
+        format!("{}; {}", self.clause, self.advice_to_switch_user())
     }
 
     /// Settings are usually private by accident, as under umask 027. That is no reason to run jobs as root.
@@ -26,7 +26,7 @@ impl Readers {
         let for_password = if self.owner == "root" {
             "give only the jobs' user access to it".to_owned()
         } else {
-            self.switch_user()
+            self.advice_to_switch_user()
         };
         format!(
             "{}; make the file readable, unless it contains a password; in that case, {for_password}",
@@ -34,22 +34,26 @@ impl Readers {
         )
     }
 
-    fn switch_user(&self) -> String {
+    fn advice_to_switch_user(&self) -> String {
         format!("{SWITCH_USER}, as in: sudo -u {} dblock status", self.owner)
     }
 }
 
 /// Returns why a password file cannot be read and, if it belongs to someone else, who can read it.
 pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
-    readers(path, error).map_or_else(|| error.to_string(), |it| it.advice_for_secret())
+    readers_of_file(path, error)
+        .map_or_else(|| error.to_string(), |readers| readers.advice_for_secret())
 }
 
 /// Like [`why_unreadable`], for the configuration file, which need not have a secret.
 pub(super) fn why_settings_are_unreadable(path: &Path, error: &io::Error) -> String {
-    readers(path, error).map_or_else(|| error.to_string(), |it| it.advice_for_settings())
+    readers_of_file(path, error).map_or_else(
+        || error.to_string(),
+        |readers| readers.advice_for_settings(),
+    )
 }
 
-fn readers(path: &Path, error: &io::Error) -> Option<Readers> {
+fn readers_of_file(path: &Path, error: &io::Error) -> Option<Readers> {
     if error.kind() != io::ErrorKind::PermissionDenied {
         return None;
     }

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use super::environment::variable;
 use super::sourced::{ConfigError, not_utf8};
-use crate::job::nesting::{self, Outer};
-use crate::lock::{Claimant, Key, Owner, fit};
+use crate::job::nesting::{self, OuterLease};
+use crate::lock::{Claimant, Key, Owner, fit_to_column};
 use crate::masking::{line_for_job_id, mask};
 use crate::system::shell;
 use crate::url::{UrlParts, longest_login, split_scheme};
@@ -21,7 +21,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         host: host.name.clone(),
         pid: 4242,
         user: "deploy".to_owned(),
-        command: quote(command),
+        command: masked_command_line(command),
         note: note.clone(),
     }
     .fitted());
@@ -37,7 +37,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         host: host.to_string_lossy().into_owned(),
         pid: std::process::id(),
         user,
-        command: quote(command),
+        command: masked_command_line(command),
         note: note.or_else(|| build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
@@ -75,7 +75,7 @@ fn without_credentials(url: &str) -> Option<String> {
         hosts,
         path,
         ..
-    } = UrlParts::of(before_fragment);
+    } = UrlParts::parse(before_fragment);
 
     // An `@` further on may end a password that contains a `/`, `?` or `#`.
     let may_leak =
@@ -89,12 +89,12 @@ fn without_credentials(url: &str) -> Option<String> {
 /// Returns a command in the form from which all versions compute the checksums that identify a job.
 /// It may contain secrets that [`claimant`] masks.
 pub(crate) fn command_for_job_id(command: &[OsString]) -> String {
-    line_for_job_id(&as_text(command))
+    line_for_job_id(&to_lossy_strings(command))
 }
 
 /// Returns a text that tells this machine from its clones, until it is restarted. A clone often
 /// keeps the machine id, and containers share the boot id.
-pub(crate) fn machine() -> String {
+pub(crate) fn machine_fingerprint() -> String {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.machine.clone());
 
@@ -105,7 +105,7 @@ pub(crate) fn machine() -> String {
 
 /// Returns the working directory, if it still exists and its path is UTF-8. Prefers the shell's
 /// `PWD`, so that a symbolic link such as `/srv/current` is not resolved.
-pub(crate) fn directory() -> Option<String> {
+pub(crate) fn working_directory() -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| Some("/srv".to_owned()));
 
@@ -146,17 +146,17 @@ pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
         };
         words.push(shell::quote(text));
     }
-    words.join(" ") == fit(&quote(command))
+    words.join(" ") == fit_to_column(&masked_command_line(command))
 }
 
 /// Returns a command line that a shell splits into these words, without their passwords.
-fn quote(words: &[OsString]) -> String {
-    let masked = mask(&as_text(words));
+fn masked_command_line(words: &[OsString]) -> String {
+    let masked = mask(&to_lossy_strings(words));
     let quoted: Vec<_> = masked.iter().map(|word| shell::quote(word)).collect();
     quoted.join(" ")
 }
 
-fn as_text(words: &[OsString]) -> Vec<String> {
+fn to_lossy_strings(words: &[OsString]) -> Vec<String> {
     words
         .iter()
         .map(|word| word.to_string_lossy().into_owned())
@@ -165,12 +165,12 @@ fn as_text(words: &[OsString]) -> Vec<String> {
 
 /// Returns the key and owner of the job that this process runs in.
 pub(crate) fn surrounding_lease() -> Result<(Key, Owner), ConfigError> {
-    let key = job_variable("DBLOCK_KEY", |text| Key::new(text))?;
-    let owner = job_variable("DBLOCK_OWNER", str::parse)?;
+    let key = parse_job_variable("DBLOCK_KEY", |text| Key::new(text))?;
+    let owner = parse_job_variable("DBLOCK_OWNER", str::parse)?;
     Ok((key, owner))
 }
 
-fn job_variable<T, E: Display>(
+fn parse_job_variable<T, E: Display>(
     name: &str,
     parse: fn(&str) -> Result<T, E>,
 ) -> Result<T, ConfigError> {
@@ -182,7 +182,7 @@ fn job_variable<T, E: Display>(
 }
 
 /// Returns the leases that the enclosing jobs hold or have held, the outermost first.
-pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
+pub(crate) fn outer_leases() -> Result<Vec<OuterLease>, ConfigError> {
     let mut outers = match variable("DBLOCK_HELD") {
         None => Vec::new(),
         Some(text) if text.len() > HELD_MAX => {
@@ -200,7 +200,7 @@ pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
     if let Ok((key, owner)) = surrounding_lease()
         && !outers.iter().any(|outer| outer.owner == owner)
     {
-        outers.push(Outer {
+        outers.push(OuterLease {
             key,
             owner,
             place: None,
@@ -262,6 +262,6 @@ mod tests {
     #[test]
     fn commands_are_quoted_as_one_would_type_them() {
         let words = ["sh", "-c", "echo it's", ""].map(OsString::from);
-        assert_eq!(quote(&words), r"sh -c 'echo it'\''s' ''");
+        assert_eq!(masked_command_line(&words), r"sh -c 'echo it'\''s' ''");
     }
 }

@@ -4,8 +4,8 @@ use clap::ArgMatches;
 
 use super::defaults::RUN;
 use super::environment::{Environment, cron_tz};
-use super::key_lints::{invisible, lookalike, pattern};
-use super::lints::duration;
+use super::key_lints::{check_invisible_characters, check_key_pattern, check_lookalike_characters};
+use super::lints::check_duration;
 use crate::cli::{self, Invocation, StoreArgs, advice_on_units};
 use crate::lock::Key;
 use crate::schedule::named_zone;
@@ -27,20 +27,20 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
         return Vec::new();
     };
 
-    let mut advice = variables(store);
+    let mut advice = check_variables(store);
     advice.extend(key_or_pattern(invocation));
-    advice.extend(unknown_zone(invocation));
-    advice.extend(stray_word(invocation));
-    advice.extend(missing_every(invocation));
-    advice.extend(advice_on_units(matches, duration));
+    advice.extend(check_time_zone(invocation));
+    advice.extend(check_stray_word(invocation));
+    advice.extend(check_missing_every(invocation));
+    advice.extend(advice_on_units(matches, check_duration));
     advice
 }
 
 /// Returns a warning about an invisible character in the key. The warning is printed even under
 /// cron: the character is never intended, and a host whose key lacks it could run the job at the
 /// same time.
-pub(crate) fn invisible_character(invocation: &Invocation) -> Option<String> {
-    invisible(claimed_key(invocation)?.as_str())
+pub(crate) fn check_invisible_character(invocation: &Invocation) -> Option<String> {
+    check_invisible_characters(claimed_key(invocation)?.as_str())
 }
 
 /// Returns the key that a command is going to hold or block.
@@ -53,19 +53,19 @@ fn claimed_key(invocation: &Invocation) -> Option<&Key> {
 
 fn key_or_pattern(invocation: &Invocation) -> Option<String> {
     match invocation.pattern() {
-        Some(text) => pattern(text),
-        None => lookalike(claimed_key(invocation)?.as_str()),
+        Some(text) => check_key_pattern(text),
+        None => check_lookalike_characters(claimed_key(invocation)?.as_str()),
     }
 }
 
-fn stray_word(invocation: &Invocation) -> Option<String> {
+fn check_stray_word(invocation: &Invocation) -> Option<String> {
     match invocation {
         Invocation::Run(args) => args.stray_word.as_ref()?.advice(),
         _ => None,
     }
 }
 
-fn missing_every(invocation: &Invocation) -> Option<String> {
+fn check_missing_every(invocation: &Invocation) -> Option<String> {
     match invocation {
         Invocation::Run(args) if args.every.is_none() => {
             cli::advice_on_missing_every(&args.own_options_of_every)
@@ -74,7 +74,7 @@ fn missing_every(invocation: &Invocation) -> Option<String> {
     }
 }
 
-fn unknown_zone(invocation: &Invocation) -> Option<String> {
+fn check_time_zone(invocation: &Invocation) -> Option<String> {
     let name = cron_tz()?;
     let is_scheduled = matches!(invocation, Invocation::Run(args) if args.every.is_some());
     if named_zone(&name).is_some() || !is_scheduled {
@@ -85,21 +85,21 @@ fn unknown_zone(invocation: &Invocation) -> Option<String> {
     ))
 }
 
-fn variables(store: &StoreArgs) -> Vec<String> {
+fn check_variables(store: &StoreArgs) -> Vec<String> {
     let names_store = store.local || store.url.is_some();
-    Environment::of_process()
+    Environment::from_process()
         .variables
         .into_iter()
         .filter_map(|(name, value)| {
             let lacks_value = value.is_empty() && !names_store;
-            variable(name.to_str()?, lacks_value)
+            check_variable(name.to_str()?, lacks_value)
         })
         .collect()
 }
 
 /// Checks a variable with dblock's prefix. Names that resemble no setting, such as
 /// `DBLOCK_BIN`, belong to the user's scripts, or to jobs and hooks.
-fn variable(name: &str, lacks_value: bool) -> Option<String> {
+fn check_variable(name: &str, lacks_value: bool) -> Option<String> {
     let uppercase = name.to_ascii_uppercase();
     let suffix = uppercase.strip_prefix("DBLOCK_")?;
 
@@ -109,7 +109,7 @@ fn variable(name: &str, lacks_value: bool) -> Option<String> {
             "it is empty; give it a value, or unset it".to_owned()
         }
         Some(_) => return None,
-        None => proper_place(&suffix.to_ascii_lowercase().replace('_', "-"))?,
+        None => where_to_put_setting(&suffix.to_ascii_lowercase().replace('_', "-"))?,
     };
     Some(format!("the variable {name} is ignored: {advice}"))
 }
@@ -130,7 +130,7 @@ fn meant_variable(suffix: &str) -> Option<&'static str> {
 }
 
 /// For a setting that has no variable, says where to put it: in the URL, or in an option.
-fn proper_place(setting: &str) -> Option<String> {
+fn where_to_put_setting(setting: &str) -> Option<String> {
     if Field::named(setting).is_some_and(|field| field != Field::Path) {
         return Some(format!("put the {setting} in the URL"));
     }
@@ -208,7 +208,7 @@ mod tests {
             let mut advice = |value| {
                 let words = line.split(' ').chain([value]);
                 match dblock.try_get_matches_from_mut(words) {
-                    Ok(matches) => advice_on_units(&matches, duration).concat(),
+                    Ok(matches) => advice_on_units(&matches, check_duration).concat(),
                     // Some options do not allow that much.
                     Err(error) => cli::advice(&error, "").unwrap_or_default(),
                 }
@@ -222,6 +222,6 @@ mod tests {
     fn other_values_are_not_taken_for_durations() {
         let line = "dblock run --key 10M --note 10M -- 10M".split(' ');
         let matches = cli::command().try_get_matches_from(line).expect("a line");
-        assert_eq!(advice_on_units(&matches, duration), [""; 0]);
+        assert_eq!(advice_on_units(&matches, check_duration), [""; 0]);
     }
 }

@@ -11,21 +11,21 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 
 use super::file::{ConfigFile, FileEntry, ValueType, top_level_names};
-use super::sourced::{ConfigError, invalid, nearest, unknown};
+use super::sourced::{ConfigError, invalid_value, most_similar_name, unknown_name_message};
 use crate::cli;
 use crate::cli::values::takes_duration;
 use crate::durations::advice_on_months;
 use crate::lock::{Key, Ttl};
 
 /// The definition of `run`, which has every option that can have a default.
-pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| definition("run"));
-static ACQUIRE: LazyLock<Command> = LazyLock::new(|| definition("acquire"));
+pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| subcommand_definition("run"));
+static ACQUIRE: LazyLock<Command> = LazyLock::new(|| subcommand_definition("acquire"));
 
 /// Settings that are meant for jobs which end. Those that conflict with `--service`, such as
 /// `timeout`, are left out like any other conflicting default.
 const NOT_FOR_SERVICES: [&str; 4] = ["wait", "no-wait", "leftovers", "at-most-once"];
 
-fn definition(name: &str) -> Command {
+fn subcommand_definition(name: &str) -> Command {
     let mut command = cli::command_for(name)
         .find_subcommand(name)
         .cloned()
@@ -59,7 +59,7 @@ pub(crate) fn with_defaults(
         _ => return Ok(None),
     };
 
-    let mut defaults = defaults(file, command, key)?;
+    let mut defaults = defaults_for(file, command, key)?;
     if command.get_name() == "acquire" {
         // In `acquire`, `--on-lost` replaces a signal, which a hook written for `run` must not do.
         defaults.retain(|default| default.entry.name != "on-lost");
@@ -70,14 +70,17 @@ pub(crate) fn with_defaults(
     }
 
     // A default `at-most-once` for all keys must not cause an error for jobs without `--every`.
-    if sets(&defaults, "at-most-once") && !sets(&defaults, "every") && !given.contains_id("every") {
+    if sets_option(&defaults, "at-most-once")
+        && !sets_option(&defaults, "every")
+        && !given.contains_id("every")
+    {
         defaults.retain(|default| default.entry.name != "at-most-once");
     }
 
     for option in command.get_arguments() {
         if given.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine) {
             defaults.retain(|default| {
-                default.option != option && !conflict(command, default.option, option)
+                default.option != option && !are_in_conflict(command, default.option, option)
             });
         }
     }
@@ -104,7 +107,9 @@ impl ConfigFile {
             self.sections
                 .iter()
                 .flat_map(|section| &section.entries)
-                .try_for_each(|entry| check(entry).map_err(|why| invalid(&entry.origin, why)))
+                .try_for_each(|entry| {
+                    check_section_entry(entry).map_err(|why| invalid_value(&entry.origin, why))
+                })
         };
         self.section_check.get_or_init(check_all).clone()
     }
@@ -123,29 +128,29 @@ impl ConfigFile {
 
 /// Returns whether the file has a default for an option of `run` under this key.
 pub(crate) fn has_default(file: &ConfigFile, key: &Key, name: &str) -> Result<bool, ConfigError> {
-    let defaults = defaults(file, &RUN, Some(key))?;
-    Ok(sets(&defaults, name))
+    let defaults = defaults_for(file, &RUN, Some(key))?;
+    Ok(sets_option(&defaults, name))
 }
 
-fn sets(defaults: &[OptionDefault<'_>], name: &str) -> bool {
+fn sets_option(defaults: &[OptionDefault<'_>], name: &str) -> bool {
     defaults.iter().any(|default| default.entry.name == name)
 }
 
 /// Returns the options that can have a default, by name. The others name the lock, the store
 /// or the file, or belong before the sections. `service` would turn a one-off command into a service.
-pub(super) fn options(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {
+pub(super) fn configurable_options(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {
     command
         .get_arguments()
         .filter_map(|option| Some((option.get_long()?, option)))
         .filter(|(name, option)| {
-            !["help", "key", "service"].contains(name) && !cli::is_connection(option)
+            !["help", "key", "service"].contains(name) && !cli::is_connection_option(option)
         })
 }
 
 /// Returns the defaults for a command and a key. Of two values for one option, and of two
 /// conflicting options, the later one wins. The sections of other keys are checked too, so
 /// that mistakes show up early.
-pub(super) fn defaults<'a>(
+pub(super) fn defaults_for<'a>(
     file: &'a ConfigFile,
     command: &'a Command,
     key: Option<&Key>,
@@ -155,15 +160,16 @@ pub(super) fn defaults<'a>(
 
     let mut defaults: Vec<OptionDefault<'_>> = Vec::new();
     for entry in entries {
-        let Some((_, option)) = options(command).find(|(name, _)| *name == entry.name) else {
+        let Some((_, option)) = configurable_options(command).find(|(name, _)| *name == entry.name)
+        else {
             continue;
         };
 
-        let argument = argument(entry);
+        let argument = argument_for_entry(entry);
         defaults.retain(|earlier| earlier.option != option);
         // A flag that is off displaces no other option.
         if argument.is_some() {
-            defaults.retain(|earlier| !conflict(command, earlier.option, option));
+            defaults.retain(|earlier| !are_in_conflict(command, earlier.option, option));
         }
         defaults.push(OptionDefault {
             entry,
@@ -175,7 +181,7 @@ pub(super) fn defaults<'a>(
 }
 
 /// Returns whether two options exclude each other. Only one of them declares it.
-fn conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
+fn are_in_conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
     // With `--every`, `--wait` limits how late the job may start. A default `wait` is not meant as
     // such a limit.
     let names = [a, b].map(|option| option.get_id().as_str());
@@ -185,7 +191,7 @@ fn conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
 }
 
 /// Returns the argument for an entry, or `None` for a flag that is off.
-fn argument(entry: &FileEntry) -> Option<String> {
+fn argument_for_entry(entry: &FileEntry) -> Option<String> {
     let FileEntry { name, text, .. } = entry;
     match entry.kind {
         ValueType::Flag if entry.is_true() => Some(format!("--{name}")),
@@ -195,10 +201,10 @@ fn argument(entry: &FileEntry) -> Option<String> {
 }
 
 /// Checks that an entry names an option of `run`, and has a valid value for it.
-fn check(entry: &FileEntry) -> Result<(), String> {
+fn check_section_entry(entry: &FileEntry) -> Result<(), String> {
     let FileEntry { name, text, .. } = entry;
-    let Some((_, option)) = options(&RUN).find(|(known, _)| known == name) else {
-        return Err(unknown_in_section(name));
+    let Some((_, option)) = configurable_options(&RUN).find(|(known, _)| known == name) else {
+        return Err(unknown_in_section_message(name));
     };
 
     let values = option.get_num_args().unwrap_or_default();
@@ -223,11 +229,11 @@ fn check(entry: &FileEntry) -> Result<(), String> {
 
 /// A setting that is appended to the file lands in its last section. It must not be taken for a
 /// misspelt option: `timeout` in place of `connect-timeout` would kill jobs.
-fn unknown_in_section(name: &str) -> String {
-    let in_section = Vec::from_iter(options(&RUN).map(|(known, _)| known));
+fn unknown_in_section_message(name: &str) -> String {
+    let in_section = Vec::from_iter(configurable_options(&RUN).map(|(known, _)| known));
     let all = Vec::from_iter(top_level_names().chain(in_section.iter().copied()));
 
-    match nearest(name, &all).filter(|nearest| !in_section.contains(nearest)) {
+    match most_similar_name(name, &all).filter(|nearest| !in_section.contains(nearest)) {
         Some(setting) if setting == name => {
             format!("'{name}' does not belong in a section; move it above the first section")
         }
@@ -236,7 +242,7 @@ fn unknown_in_section(name: &str) -> String {
                 "unknown name '{name}'; if that is '{setting}', move it above the first section"
             )
         }
-        None => unknown(name, &in_section),
+        None => unknown_name_message(name, &in_section),
     }
 }
 
@@ -384,7 +390,7 @@ mod tests {
     fn the_lock_and_the_connection_have_no_defaults() {
         let all = RUN.get_arguments().filter_map(Arg::get_long);
         let without: Vec<_> = all
-            .filter(|name| options(&RUN).all(|(other, _)| other != *name))
+            .filter(|name| configurable_options(&RUN).all(|(other, _)| other != *name))
             .collect();
         assert_eq!(
             without.join(" "),

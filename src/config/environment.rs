@@ -22,7 +22,7 @@ pub(super) struct Environment {
 }
 
 impl Environment {
-    pub(super) fn of_process() -> Self {
+    pub(super) fn from_process() -> Self {
         #[cfg(test)]
         crate::system::simulated::answer!(|_| Self {
             variables: vec![("HOME".into(), "/nonexistent".into())],
@@ -48,7 +48,7 @@ impl Environment {
     }
 
     /// Returns the path of a file, without the spaces and quotes that a `.env` file leaves.
-    pub(super) fn file(&self, name: &str) -> Option<&Path> {
+    pub(super) fn file_path(&self, name: &str) -> Option<&Path> {
         let path = Path::new(self.get(name)?);
         match path.to_str() {
             Some(text) if !path.exists() => Some(Path::new(text.trim().trim_matches(['"', '\'']))),
@@ -58,14 +58,14 @@ impl Environment {
 
     /// Returns `path` within the directory in a variable. A relative directory is ignored (XDG
     /// Base Directory Specification), because its meaning depends on the current one.
-    pub(super) fn within(&self, name: &str, path: &str) -> Option<PathBuf> {
+    pub(super) fn path_within(&self, name: &str, path: &str) -> Option<PathBuf> {
         let directory = Path::new(self.get(name)?);
         directory.is_absolute().then(|| directory.join(path))
     }
 
     /// Returns the home directory, also for a service, which has no `HOME`.
     pub(super) fn home(&self) -> Option<PathBuf> {
-        if let Some(home) = self.within("HOME", "") {
+        if let Some(home) = self.path_within("HOME", "") {
             return Some(home);
         }
         let user = User::from_uid(geteuid()).ok()??;
@@ -73,15 +73,15 @@ impl Environment {
     }
 
     /// Returns the lock file of `--local`.
-    pub(super) fn local_file(&self) -> Result<PathBuf, ConfigError> {
+    pub(super) fn local_lock_file(&self) -> Result<PathBuf, ConfigError> {
         if self.is_root {
             return Ok("/var/lib/dblock/locks.db".into());
         }
 
         let why =
             "--local needs HOME or XDG_STATE_HOME; name a file with --url sqlite:PATH instead";
-        self.within("XDG_STATE_HOME", "dblock/locks.db")
-            .or_else(|| self.within("HOME", ".local/state/dblock/locks.db"))
+        self.path_within("XDG_STATE_HOME", "dblock/locks.db")
+            .or_else(|| self.path_within("HOME", ".local/state/dblock/locks.db"))
             .ok_or_else(|| ConfigError::Config(why.to_owned()))
     }
 
@@ -94,7 +94,7 @@ impl Environment {
 
         if let Some(text) = self.text("DBLOCK_PASSWORD")? {
             layer.fields.set(Field::Password, text, "DBLOCK_PASSWORD");
-        } else if let Some(path) = self.file("DBLOCK_PASSWORD_FILE") {
+        } else if let Some(path) = self.file_path("DBLOCK_PASSWORD_FILE") {
             layer.load_password(path, "DBLOCK_PASSWORD_FILE")?;
         } else if let Some(command) = self.text("DBLOCK_PASSWORD_COMMAND")? {
             layer.set_password_command(command, "DBLOCK_PASSWORD_COMMAND");
@@ -168,10 +168,10 @@ pub(crate) fn mail_to() -> Option<OsString> {
 
 /// Returns the directories in which this user may keep small files, the best first.
 pub(crate) fn state_directories() -> Vec<PathBuf> {
-    let environment = Environment::of_process();
+    let environment = Environment::from_process();
 
     let mut directories = Vec::new();
-    if let Some(directory) = environment.within("XDG_STATE_HOME", "dblock") {
+    if let Some(directory) = environment.path_within("XDG_STATE_HOME", "dblock") {
         directories.push(directory);
     } else if let Some(home) = environment.home() {
         directories.push(home.join(".local/state/dblock"));
@@ -197,7 +197,7 @@ pub(crate) fn has_screen() -> bool {
 
 /// Returns the arguments and the variables of this process, any of which an error may quote.
 pub(crate) fn user_input() -> Vec<String> {
-    let values = Environment::of_process()
+    let values = Environment::from_process()
         .variables
         .into_iter()
         .map(|(_, value)| value);

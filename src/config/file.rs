@@ -17,7 +17,7 @@ use wildmatch::WildMatch;
 use super::access::why_settings_are_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
-use super::sourced::{ConfigError, Sourced, invalid, unknown};
+use super::sourced::{ConfigError, Sourced, invalid_value, unknown_name_message};
 use crate::cli::StoreArgs;
 use crate::durations;
 use crate::lock::Key;
@@ -46,9 +46,9 @@ pub(crate) fn file_for_cron() -> &'static str {
 pub(super) fn file_for_caller(environment: &Environment) -> &'static str {
     if geteuid().is_root() {
         SYSTEM_FILE
-    } else if environment.file("XDG_CONFIG_HOME").is_some() {
+    } else if environment.file_path("XDG_CONFIG_HOME").is_some() {
         "$XDG_CONFIG_HOME/dblock/config.toml"
-    } else if environment.file("HOME").is_some() {
+    } else if environment.file_path("HOME").is_some() {
         file_for_cron()
     } else {
         SYSTEM_FILE
@@ -136,15 +136,15 @@ impl FileEntry {
     }
 
     pub(super) fn duration(&self) -> Result<Duration, ConfigError> {
-        durations::positive_duration(&self.text).map_err(|why| self.invalid(why))
+        durations::positive_duration(&self.text).map_err(|why| self.invalid_value_error(why))
     }
 
-    pub(super) fn invalid(&self, why: impl Display) -> ConfigError {
-        invalid(&self.origin, format!("{}: {why}", self.name))
+    pub(super) fn invalid_value_error(&self, why: impl Display) -> ConfigError {
+        invalid_value(&self.origin, format!("{}: {why}", self.name))
     }
 
     /// Checks the name and type of a value before the first section.
-    fn checked(self) -> Result<Self, ConfigError> {
+    fn validate_top_level(self) -> Result<Self, ConfigError> {
         let name = &self.name;
         let why = match NAMES.iter().find(|(known, _)| known == name) {
             Some((_, kind)) if *kind == self.kind => return Ok(self),
@@ -156,10 +156,10 @@ impl FileEntry {
             Some((_, ValueType::Flag)) => format!("{name} must be true or false"),
             None => {
                 let known = Vec::from_iter(top_level_names().chain(["run", "key"]));
-                unknown(name, &known)
+                unknown_name_message(name, &known)
             }
         };
-        Err(invalid(&self.origin, why))
+        Err(invalid_value(&self.origin, why))
     }
 }
 
@@ -187,18 +187,18 @@ impl<T> FoundFile<T> {
     ) -> Result<Option<Self>, ConfigError> {
         let load_named = |path: &Path, origin| {
             let path = expand_home(path);
-            Self::load(&path, read(&path), origin)
+            Self::from_read_result(&path, read(&path), origin)
         };
         if let Some(path) = &args.config {
             return load_named(path, "--config");
         }
-        if let Some(path) = environment.file("DBLOCK_CONFIG") {
+        if let Some(path) = environment.file_path("DBLOCK_CONFIG") {
             return load_named(path, "DBLOCK_CONFIG");
         }
 
         let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
         let user_file = USER_FILES.into_iter().find_map(|(variable, name)| {
-            Some((Some(variable), environment.within(variable, name)?))
+            Some((Some(variable), environment.path_within(variable, name)?))
         });
         for (variable, path) in user_file.into_iter().chain([(None, SYSTEM_FILE.into())]) {
             let content = read(&path);
@@ -215,19 +215,19 @@ impl<T> FoundFile<T> {
             {
                 check_may_enter(variable, environment)?;
             }
-            return Self::load(&path, content, "usual place");
+            return Self::from_read_result(&path, content, "usual place");
         }
         Ok(None)
     }
 
-    fn load(
+    fn from_read_result(
         path: &Path,
         content: io::Result<T>,
         origin: &'static str,
     ) -> Result<Option<Self>, ConfigError> {
         let content = content.map_err(|error| {
             let what = format!("cannot read the configuration file {}", path.display());
-            invalid(&what, why_settings_are_unreadable(path, &error))
+            invalid_value(&what, why_settings_are_unreadable(path, &error))
         })?;
 
         let path = path.to_owned();
@@ -256,7 +256,7 @@ fn check_may_enter(variable: &str, environment: &Environment) -> Result<(), Conf
                 "{variable} names a directory that this user may not enter; correct {variable}, or \
                  set DBLOCK_CONFIG to the file, such as {SYSTEM_FILE}"
             );
-            Err(invalid(&what, why))
+            Err(invalid_value(&what, why))
         }
         _ => Ok(()),
     }
@@ -267,7 +267,7 @@ pub(super) type SharedFile = Result<Arc<ConfigFile>, ConfigError>;
 /// A file's length and time of modification.
 type Stamp = (u64, SystemTime);
 
-fn stamp(path: &Path) -> io::Result<Stamp> {
+fn read_stamp(path: &Path) -> io::Result<Stamp> {
     let metadata = path.metadata()?;
     Ok((metadata.len(), metadata.modified()?))
 }
@@ -278,7 +278,7 @@ pub(crate) struct FileCache(RefCell<Vec<(FoundFile<Stamp>, SharedFile)>>);
 
 impl FileCache {
     pub(super) fn find(&self, args: &StoreArgs, environment: &Environment) -> SharedFile {
-        let Ok(Some(found)) = FoundFile::find(args, environment, stamp) else {
+        let Ok(Some(found)) = FoundFile::find(args, environment, read_stamp) else {
             return ConfigFile::find(args, environment);
         };
 
@@ -361,7 +361,7 @@ impl ConfigFile {
                 ("run", DeValue::Table(table)) => {
                     let section = Section {
                         pattern: None,
-                        entries: source.entries(table)?,
+                        entries: source.parse_entries(table)?,
                     };
                     // First, so that settings for some keys override those for all keys.
                     file.sections.insert(0, section);
@@ -369,7 +369,7 @@ impl ConfigFile {
                 ("run", _) => return Err(source.error(offset, "run must be a section: [run]")),
                 ("key", DeValue::Array(sections)) => {
                     for section in sections {
-                        file.sections.push(source.key_section(section)?);
+                        file.sections.push(source.parse_key_section(section)?);
                     }
                 }
                 ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
@@ -380,7 +380,9 @@ impl ConfigFile {
                     );
                     return Err(source.error(offset, &why));
                 }
-                _ => file.entries.push(source.entry((name, value))?.checked()?),
+                _ => file
+                    .entries
+                    .push(source.parse_entry((name, value))?.validate_top_level()?),
             }
         }
 
@@ -429,7 +431,7 @@ impl ConfigFile {
                 ValueType::Flag => "0",
                 _ => &entry.text,
             };
-            if let Some(field) = AnyField::named(&entry.name) {
+            if let Some(field) = AnyField::from_name(&entry.name) {
                 layer.fields.insert(field, text, &entry.origin);
             }
         }
@@ -489,7 +491,7 @@ impl TomlSource<'_> {
     }
 
     fn error(&self, offset: usize, why: &str) -> ConfigError {
-        invalid(&self.origin(offset), why)
+        invalid_value(&self.origin(offset), why)
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
@@ -504,7 +506,7 @@ impl TomlSource<'_> {
         self.error(offset, why)
     }
 
-    fn entry(&self, (name, value): NameAndValue<'_>) -> Result<FileEntry, ConfigError> {
+    fn parse_entry(&self, (name, value): NameAndValue<'_>) -> Result<FileEntry, ConfigError> {
         let origin = self.origin(name.span().start);
         let name = name.get_ref().to_string();
         let (kind, text) = match value.get_ref() {
@@ -514,7 +516,7 @@ impl TomlSource<'_> {
             DeValue::Boolean(flag) => (ValueType::Flag, flag.to_string()),
             DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
                 let why = format!("{name} must be a string, a number, true or false");
-                return Err(invalid(&origin, why));
+                return Err(invalid_value(&origin, why));
             }
         };
 
@@ -526,22 +528,30 @@ impl TomlSource<'_> {
         })
     }
 
-    fn entries(&self, table: &DeTable<'_>) -> Result<Vec<FileEntry>, ConfigError> {
+    fn parse_entries(&self, table: &DeTable<'_>) -> Result<Vec<FileEntry>, ConfigError> {
         let mut pairs: Vec<_> = table.iter().collect();
         pairs.sort_by_cached_key(|(name, _)| self.lines_before(name.span().start));
-        pairs.into_iter().map(|pair| self.entry(pair)).collect()
+        pairs
+            .into_iter()
+            .map(|pair| self.parse_entry(pair))
+            .collect()
     }
 
-    fn key_section(&self, section: &Spanned<DeValue<'_>>) -> Result<Section, ConfigError> {
+    fn parse_key_section(&self, section: &Spanned<DeValue<'_>>) -> Result<Section, ConfigError> {
         let offset = section.span().start;
         let DeValue::Table(table) = section.get_ref() else {
             return Err(self.error(offset, NOT_SECTIONS));
         };
 
-        let mut entries = self.entries(table)?;
+        let mut entries = self.parse_entries(table)?;
         let pattern = match entries.extract_if(.., |entry| entry.name == "match").next() {
             Some(entry) if entry.kind == ValueType::Text => Some(entry.text),
-            Some(entry) => return Err(invalid(&entry.origin, "match must be a string in quotes")),
+            Some(entry) => {
+                return Err(invalid_value(
+                    &entry.origin,
+                    "match must be a string in quotes",
+                ));
+            }
             None => {
                 let why = "a [[key]] section needs 'match', such as match = \"backup-*\"";
                 return Err(self.error(offset, why));

@@ -5,7 +5,7 @@ use std::fs;
 use super::option_file::Found;
 use crate::fuzz;
 use crate::store::Passwords;
-use crate::system::files::as_text;
+use crate::system::files::normalize_text;
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
@@ -101,7 +101,7 @@ fn text_files() {
     fuzz::bytes(2000, &samples, "\r", |input| {
         let text = format!("\u{feff}a{}", String::from_utf8_lossy(input));
         let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert_eq!(as_text(&wide), as_text(text.as_bytes()));
-        String::from_utf8(as_text(input)).is_ok()
+        assert_eq!(normalize_text(&wide), normalize_text(text.as_bytes()));
+        String::from_utf8(normalize_text(input)).is_ok()
     });
 }

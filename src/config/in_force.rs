@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::defaults::{RUN, defaults, options};
+use super::defaults::{RUN, configurable_options, defaults_for};
 use super::environment::preferred_hosts;
 use super::file::ConfigFile;
 use super::{ConfigError, Settings};
@@ -16,14 +16,14 @@ const DEFAULT: &str = "default";
 
 /// A setting and its source, with secrets masked.
 #[derive(Clone, Debug, serde::Serialize)]
-pub(crate) struct InForce {
+pub(crate) struct EffectiveSetting {
     pub name: String,
     pub value: String,
     pub from: String,
 }
 
-fn row(name: &str, value: impl ToString, from: &str) -> InForce {
-    InForce {
+fn setting_row(name: &str, value: impl ToString, from: &str) -> EffectiveSetting {
+    EffectiveSetting {
         name: name.to_owned(),
         value: value.to_string(),
         from: from.to_owned(),
@@ -31,84 +31,88 @@ fn row(name: &str, value: impl ToString, from: &str) -> InForce {
 }
 
 /// Returns the settings of `dblock run`, including those for `key`.
-pub(crate) fn in_force(
+pub(crate) fn effective_settings(
     file: &ConfigFile,
     settings: Option<&Settings>,
     key: Option<&Key>,
-) -> Result<Vec<InForce>, ConfigError> {
+) -> Result<Vec<EffectiveSetting>, ConfigError> {
     let mut rows = match settings {
-        Some(settings) => of_store(settings, file),
-        None => vec![row("url", "(no store is configured)", "")],
+        Some(settings) => store_rows(settings, file),
+        None => vec![setting_row("url", "(no store is configured)", "")],
     };
 
-    let defaults = defaults(file, &RUN, key)?;
-    for (name, option) in options(&RUN) {
+    let defaults = defaults_for(file, &RUN, key)?;
+    for (name, option) in configurable_options(&RUN) {
         if let Some(hosts) = preferred_hosts()
             && name == "prefer"
         {
-            rows.push(row(name, hosts, "DBLOCK_PREFER"));
+            rows.push(setting_row(name, hosts, "DBLOCK_PREFER"));
         } else if let Some(default) = defaults.iter().find(|default| default.entry.name == name) {
             let value = if takes_command(option) {
                 without_passwords(&default.entry.text)
             } else {
                 default.entry.text.clone()
             };
-            rows.push(row(name, value, &default.entry.origin));
+            rows.push(setting_row(name, value, &default.entry.origin));
         } else if let [value] = option.get_default_values() {
-            rows.push(row(name, value.display(), DEFAULT));
+            rows.push(setting_row(name, value.display(), DEFAULT));
         }
     }
     Ok(rows)
 }
 
-fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
+fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {
     let Settings {
         address, merged, ..
     } = settings;
 
     let mut rows = Vec::new();
     for path in &merged.files {
-        rows.push(row("file", path.value.display(), &path.origin));
+        rows.push(setting_row("file", path.value.display(), &path.origin));
     }
-    rows.push(row("store", address.scheme(), ""));
-    rows.extend(AnyField::all().filter_map(|field| of_field(settings, field)));
+    rows.push(setting_row("store", address.scheme(), ""));
+    rows.extend(AnyField::all().filter_map(|field| field_row(settings, field)));
 
     let from = match &merged.connect_timeout {
         Some(limit) => &limit.origin,
         None => DEFAULT,
     };
-    rows.push(row("connect-timeout", days(settings.connect_timeout), from));
+    rows.push(setting_row(
+        "connect-timeout",
+        format_in_days(settings.connect_timeout),
+        from,
+    ));
 
-    let keep = match settings.history_keep.for_gc() {
+    let keep = match settings.history_keep.max_age_for_gc() {
         FOREVER => "forever".to_owned(),
-        keep => days(keep),
+        keep => format_in_days(keep),
     };
     let origin = |name| file.get(name).map_or(DEFAULT, |entry| &entry.origin);
-    rows.push(row("history-keep", keep, origin("history-keep")));
-    rows.push(row("history", settings.history, origin("history")));
+    rows.push(setting_row("history-keep", keep, origin("history-keep")));
+    rows.push(setting_row("history", settings.history, origin("history")));
     rows
 }
 
 /// Returns the row of a field, if it has a value.
-fn of_field(settings: &Settings, field: AnyField) -> Option<InForce> {
+fn field_row(settings: &Settings, field: AnyField) -> Option<EffectiveSetting> {
     let (value, origin) = settings.merged.fields.with_origin(field)?;
     if field == Extra::ConnectTimeout.into() {
         // The effective limit gets a row of its own, whatever its source.
         None
     } else if field == Field::Password.into() && settings.password_command.is_some() {
         // The command may contain a secret of its own.
-        Some(row("password-command", "***", origin))
+        Some(setting_row("password-command", "***", origin))
     } else if field == settings.address.secret_field().into() {
-        Some(row(field.name(), "***", origin))
+        Some(setting_row(field.name(), "***", origin))
     } else {
-        Some(row(field.name(), value, origin))
+        Some(setting_row(field.name(), value, origin))
     }
 }
 
 /// Formats a duration as a user would write it: humantime would use months.
-fn days(length: Duration) -> String {
-    match (length.as_secs(), length.subsec_nanos()) {
+fn format_in_days(duration: Duration) -> String {
+    match (duration.as_secs(), duration.subsec_nanos()) {
         (seconds @ 1.., 0) if seconds % 86_400 == 0 => format!("{}d", seconds / 86_400),
-        _ => humantime::format_duration(length).to_string(),
+        _ => humantime::format_duration(duration).to_string(),
     }
 }

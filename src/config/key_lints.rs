@@ -1,12 +1,12 @@
 //! Advice about keys and patterns that look like others, but name different locks.
 
 /// Checks a pattern for keys.
-pub(super) fn pattern(text: &str) -> Option<String> {
-    invisible(text).or_else(|| lookalike(text))
+pub(super) fn check_key_pattern(text: &str) -> Option<String> {
+    check_invisible_characters(text).or_else(|| check_lookalike_characters(text))
 }
 
 /// Checks for characters that do not show.
-pub(super) fn invisible(text: &str) -> Option<String> {
+pub(super) fn check_invisible_characters(text: &str) -> Option<String> {
     // Emoji and some scripts need joiners, so they are suspect only among ASCII.
     let is_plain = text.chars().all(|c| c.is_ascii() || is_joiner(c));
     let character = text.chars().find(|&c| match u32::from(c) {
@@ -16,7 +16,7 @@ pub(super) fn invisible(text: &str) -> Option<String> {
     })?;
 
     let oddity = format!("the invisible character U+{:04X}", u32::from(character));
-    Some(differs(text, &oddity))
+    Some(different_key_warning(text, &oddity))
 }
 
 fn is_joiner(character: char) -> bool {
@@ -24,23 +24,26 @@ fn is_joiner(character: char) -> bool {
 }
 
 /// Checks for visible characters that are easy to mistake for others.
-pub(super) fn lookalike(text: &str) -> Option<String> {
+pub(super) fn check_lookalike_characters(text: &str) -> Option<String> {
     for code in text.chars().map(u32::from) {
         let kind = match code {
             0x300..=0x36f | 0x3099 | 0x309a => "combining accent",
             0x2010..=0x2013 | 0x2212 if !text.contains(' ') => "typographic dash",
             _ => continue,
         };
-        return Some(differs(text, &format!("the {kind} U+{code:04X}")));
+        return Some(different_key_warning(
+            text,
+            &format!("the {kind} U+{code:04X}"),
+        ));
     }
 
     if is_quoted(text) {
-        return Some(differs(text, "its quotes"));
+        return Some(different_key_warning(text, "its quotes"));
     }
     None
 }
 
-fn differs(key: &str, oddity: &str) -> String {
+fn different_key_warning(key: &str, oddity: &str) -> String {
     format!(
         "'{key}' includes {oddity}, so it differs from a key that looks the same; retype it on \
          all hosts at once"

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::secret::read_password;
-use super::sourced::{ConfigError, Sourced, invalid};
+use super::sourced::{ConfigError, Sourced, invalid_value};
 use crate::durations;
 use crate::store::{Extra, Field, Fields};
 
@@ -68,7 +68,8 @@ impl Layer {
             && text != "0"
         {
             let why = "connect_timeout must be a number of seconds";
-            let limit = durations::positive_duration(text).map_err(|_| invalid(origin, why))?;
+            let limit =
+                durations::positive_duration(text).map_err(|_| invalid_value(origin, why))?;
             self.connect_timeout = Some(Sourced::new(limit, origin));
         }
         Ok(())

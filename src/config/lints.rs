@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::defaults::RUN;
 use super::file::{ConfigFile, FileEntry};
-use super::key_lints::pattern;
+use super::key_lints::check_key_pattern;
 use super::settings::is_ambiguous;
 use crate::cli::values::takes_duration;
 use crate::durations::{advice_on_months, lacks_unit};
@@ -16,13 +16,13 @@ use crate::url::{self, UrlParts};
 
 /// Returns advice about the whole configuration file, whichever keys it concerns.
 pub(crate) fn file_lints(file: &ConfigFile) -> Vec<String> {
-    let about_patterns = file.patterns().filter_map(pattern);
+    let about_patterns = file.patterns().filter_map(check_key_pattern);
     let about_durations = file
         .sections
         .iter()
         .flat_map(|section| &section.entries)
         .filter(|entry| is_duration_option(&entry.name))
-        .filter_map(entry);
+        .filter_map(check_duration_entry);
     about_patterns.chain(about_durations).collect()
 }
 
@@ -32,15 +32,15 @@ fn is_duration_option(name: &str) -> bool {
 }
 
 /// Checks a duration in the configuration file.
-pub(super) fn entry(entry: &FileEntry) -> Option<String> {
+pub(super) fn check_duration_entry(entry: &FileEntry) -> Option<String> {
     let FileEntry {
         name, text, origin, ..
     } = entry;
-    duration(name, text).map(|advice| format!("{origin}: {name} = {advice}"))
+    check_duration(name, text).map(|advice| format!("{origin}: {name} = {advice}"))
 }
 
 /// Checks the value of an option or setting that takes a duration. The advice begins with the value.
-pub(super) fn duration(name: &str, text: &str) -> Option<String> {
+pub(super) fn check_duration(name: &str, text: &str) -> Option<String> {
     let text = text.trim();
     match name {
         "history-keep" if is_ambiguous(text) => Some(format!(
@@ -57,20 +57,20 @@ pub(super) fn duration(name: &str, text: &str) -> Option<String> {
 }
 
 /// Checks a password. MySQL's store does that itself when a login fails.
-pub(super) fn password(address: &Address) -> Option<String> {
+pub(super) fn check_password(address: &Address) -> Option<String> {
     if address.login() != Login::Password {
         return None;
     }
 
     let text = address.fields.get(Field::Password)?;
     let origin = address.fields.origin(Field::Password)?;
-    let oddity = Secret::new(text.to_owned()).oddity()?;
+    let oddity = Secret::new(text.to_owned()).describe_oddity()?;
     Some(format!("the password ({origin}) {oddity}"))
 }
 
 /// Returns advice if the password is the path of a file. It does not quote the path, which may be a
 /// password after all.
-pub(super) fn path_as_password(address: &Address) -> Option<String> {
+pub(super) fn check_path_as_password(address: &Address) -> Option<String> {
     let (text, origin) = address.fields.with_origin(Field::Password)?;
     let path = expand_home(Path::new(text));
     let remedy = match origin {
@@ -87,12 +87,12 @@ pub(super) fn path_as_password(address: &Address) -> Option<String> {
 }
 
 /// Checks the URL of a server. The advice quotes nothing, because any part may be a password.
-pub(super) fn url(url: &str) -> Option<&'static str> {
+pub(super) fn check_url(url: &str) -> Option<&'static str> {
     let (_, rest) = url.trim().split_once("//")?;
-    let parts = UrlParts::of(rest);
+    let parts = UrlParts::parse(rest);
 
-    let parameters: Vec<_> = url::parameters(parts.query)
-        .map(|(name, value)| (url::normalise(name), value))
+    let parameters: Vec<_> = url::query_parameters(parts.query)
+        .map(|(name, value)| (url::normalise_parameter_name(name), value))
         .collect();
     let last_values: HashMap<&str, &str> = parameters
         .iter()
@@ -140,7 +140,7 @@ fn is_local(host: &str) -> bool {
 ///
 /// Refuses to create a lock file if each working directory would get its own. An existing file
 /// stays in use, because it may hold the locks of an earlier version.
-pub(super) fn lock_file(
+pub(super) fn check_lock_file_path(
     text: &str,
     is_variable: bool,
     config: Option<&Path>,

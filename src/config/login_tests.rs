@@ -301,7 +301,7 @@ fn the_settings_of_tls_in_a_file_apply() {
         let home = Home::new();
         home.write(file, &format!("{heading}\n{name} = '{value}'\n"));
 
-        let field = AnyField::named(name).expect("a setting");
+        let field = AnyField::from_name(name).expect("a setting");
         let settings = home.settings(MYSQL, &[]);
         assert!(settings.address.fields.has(field), "{name} in {file}");
     }
@@ -357,7 +357,7 @@ fn whichever_file_has_the_password_is_the_one_whose_mode_is_checked() {
 fn the_choice_of_a_store_has_no_password() {
     let choice = Home::new()
         .sources("mysql://jobs:s3cret@db.a.test/ops", &[])
-        .choice_of_store();
+        .describe_store_choice();
     assert!(
         choice.contains("db.a.test") && !choice.contains("s3cret"),
         "{choice}"

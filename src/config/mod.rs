@@ -40,19 +40,19 @@ mod sourced;
 mod sources;
 
 pub(crate) use caller::{
-    claimant, command_for_job_id, directory, is_recorded_exactly, machine, outer_leases,
-    surrounding_lease,
+    claimant, command_for_job_id, is_recorded_exactly, machine_fingerprint, outer_leases,
+    surrounding_lease, working_directory,
 };
-pub(crate) use command_lints::{command_line_lints, invisible_character};
+pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use defaults::{has_default, with_defaults};
 pub(crate) use environment::{
     cron_tz, cron_zones, has_screen, has_url_variable, mail_to, preferred_hosts, search_path,
     state_directories, tz, user_input, wants_colors,
 };
 pub(crate) use file::{FileCache, SYSTEM_FILE, file_for_cron};
-pub(crate) use in_force::{InForce, in_force};
+pub(crate) use in_force::{EffectiveSetting, effective_settings};
 pub(crate) use lints::file_lints;
-pub(crate) use secret::protect;
+pub(crate) use secret::hide_passwords_of_process;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;
-pub(crate) use sources::{NO_STORE, Sources, advice_for_no_store, nothing_configured, settings};
+pub(crate) use sources::{NO_STORE, Sources, advice_for_no_store, no_store_error, settings};

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::environment::Environment;
 use super::layer::Layer;
 use super::option_file::{Found, OptionFileError, Setting, is_about_repeated_include};
-use super::sourced::{ConfigError, Sourced, invalid, unknown};
+use super::sourced::{ConfigError, Sourced, invalid_value, unknown_name_message};
 use crate::cli::StoreArgs;
 use crate::durations;
 use crate::store::{Address, Extra, Field, Login};
@@ -83,16 +83,16 @@ impl MysqlOptions {
             Some(suffix) => suffix,
             None => environment.text("MYSQL_GROUP_SUFFIX")?.unwrap_or_default(),
         };
-        let (mut found, in_home) =
-            files(args, environment).map_err(|why| ConfigError::Config(why.to_string()))?;
-        let mut options = Self::of(&found.settings, suffix, environment)?;
+        let (mut found, in_home) = read_option_files(args, environment)
+            .map_err(|why| ConfigError::Config(why.to_string()))?;
+        let mut options = Self::from_settings(&found.settings, suffix, environment)?;
 
         if !in_home.is_empty() {
             let home_settings: Vec<_> = found.settings.drain(in_home).collect();
-            let home = Self::of(&home_settings, suffix, &Environment::default())?;
+            let home = Self::from_settings(&home_settings, suffix, &Environment::default())?;
             options.home_user = home.layer.fields.get(Field::User).map(str::to_owned);
 
-            let mut without_home = Self::of(&found.settings, suffix, environment)?;
+            let mut without_home = Self::from_settings(&found.settings, suffix, environment)?;
             options.login_without_home = Some(without_home.layer.take_login());
         }
 
@@ -109,7 +109,7 @@ impl MysqlOptions {
         Ok(options)
     }
 
-    fn of(
+    fn from_settings(
         settings: &[Setting],
         suffix: &str,
         environment: &Environment,
@@ -120,7 +120,7 @@ impl MysqlOptions {
                 let origin = format!("{}, line {}", setting.file.display(), setting.line);
                 options
                     .apply(setting, group == "dblock", &origin)
-                    .map_err(|why| invalid(&origin, why))?;
+                    .map_err(|why| invalid_value(&origin, why))?;
             }
         }
         options.translate_flags();
@@ -138,7 +138,7 @@ impl MysqlOptions {
 
     /// Completes dblock's `own` settings. If the file in `MYSQL_HOME` changes the login,
     /// both logins are kept, and the likelier one is tried first.
-    pub(super) fn complete(mut self, own: Layer) -> Layer {
+    pub(super) fn merge_under(mut self, own: Layer) -> Layer {
         let Some(without_home) = self.login_without_home else {
             return own.or(self.layer);
         };
@@ -170,14 +170,14 @@ impl MysqlOptions {
         };
 
         let layer = &mut self.layer;
-        if let Some(extra) = Extra::named(name, &Extra::TLS)
+        if let Some(extra) = Extra::from_name(name, &Extra::TLS)
             && let Some(text) = value
         {
             layer.fields.insert(extra, text, origin);
             return Ok(());
         }
 
-        let (flag, is_on) = as_flag(name, value);
+        let (flag, is_on) = parse_flag(name, value);
         let field = Field::named(name).filter(|field| OPTIONS.contains(&field.name()));
         match (flag, field, value) {
             ("ssl-cipher" | "tls-ciphersuites", ..) if !is_own => layer.advice.push(format!(
@@ -206,7 +206,7 @@ impl MysqlOptions {
                     .advice
                     .push(format!("{origin}: quorum has no effect on MySQL"));
             }
-            _ if is_own && loose.is_none() => return Err(unknown(name, OPTIONS)),
+            _ if is_own && loose.is_none() => return Err(unknown_name_message(name, OPTIONS)),
             _ => {}
         }
 
@@ -226,7 +226,7 @@ impl MysqlOptions {
             return;
         }
 
-        let has_ca = fields.has(Field::SslCa) || fields.filled(Extra::SslCapath).is_some();
+        let has_ca = fields.has(Field::SslCa) || fields.non_empty(Extra::SslCapath).is_some();
         let (mode, origin) = match (&self.ssl, &self.verify) {
             (Some((false, origin)), _) => ("disabled", origin),
             (_, Some((true, origin))) if has_ca => ("verify-identity", origin),
@@ -243,7 +243,7 @@ impl MysqlOptions {
 
 /// Reads the files in the same order as MySQL's clients. Also returns which of the settings
 /// come from `MYSQL_HOME`.
-fn files(
+fn read_option_files(
     args: &StoreArgs,
     environment: &Environment,
 ) -> Result<(Found, Range<usize>), OptionFileError> {
@@ -267,7 +267,7 @@ fn files(
         if let Some(extra) = &args.defaults_extra_file {
             found.read_named(extra)?;
         }
-        if let Some(own) = environment.within("HOME", ".my.cnf") {
+        if let Some(own) = environment.path_within("HOME", ".my.cnf") {
             found.read_usual(&own)?;
         }
     }
@@ -293,7 +293,7 @@ fn unabbreviated(name: &str) -> &str {
 }
 
 /// Parses `ssl`, `skip-ssl`, `ssl=0` and the like into the flag's name and its state.
-fn as_flag<'name>(name: &'name str, value: Option<&str>) -> (&'name str, bool) {
+fn parse_flag<'name>(name: &'name str, value: Option<&str>) -> (&'name str, bool) {
     let value = value.unwrap_or_default().to_ascii_lowercase();
     let is_on = !matches!(&*value, "0" | "off" | "false" | "no");
     match name.split_once('-') {

@@ -18,7 +18,7 @@ use crate::system::files::{expand_home, read_text};
 const MAX_DEPTH: usize = 10;
 
 /// Marks a message for [`is_about_repeated_include`]. The public [`Found`] has room only for texts.
-const NOT_AGAIN: &str = "is not read again";
+const REPEATED_INCLUDE_MARKER: &str = "is not read again";
 
 /// How many options all files together may have.
 const MAX_SETTINGS: usize = 100_000;
@@ -77,7 +77,7 @@ impl Found {
     /// Reads a file that the user named, which must exist.
     pub fn read_named(&mut self, file: &Path) -> Result<(), OptionFileError> {
         let path = expand_home(file);
-        let text = contents(&path).map_err(unreadable(file))?;
+        let text = read_unless_world_writable(&path).map_err(unreadable_error(file))?;
         self.parse(&path, text, 0)
     }
 
@@ -86,19 +86,19 @@ impl Found {
         self.read_optional(file, 0)
     }
 
-    fn read_optional(&mut self, file: &Path, depth: usize) -> Parsed {
+    fn read_optional(&mut self, file: &Path, depth: usize) -> ParseResult {
         let path = expand_home(file);
-        match contents(&path) {
+        match read_unless_world_writable(&path) {
             Ok(text) => self.parse(&path, text, depth),
             // An error without an errno comes from dblock's own limits: MySQL's clients would read
             // the file.
-            Err(error) if error.raw_os_error().is_none() => Err(unreadable(file)(error)),
+            Err(error) if error.raw_os_error().is_none() => Err(unreadable_error(file)(error)),
             Err(_) => Ok(()),
         }
     }
 
-    /// Adds the [`contents`] of a file, with its includes in place.
-    fn parse(&mut self, path: &Path, text: Option<Vec<u8>>, depth: usize) -> Parsed {
+    /// Adds the [`read_unless_world_writable`] of a file, with its includes in place.
+    fn parse(&mut self, path: &Path, text: Option<Vec<u8>>, depth: usize) -> ParseResult {
         let Some(text) = text else {
             let path = path.display();
             let why = format!("the option file {path} is ignored, because it is world-writable");
@@ -149,7 +149,7 @@ impl Found {
         directive: &[u8],
         depth: usize,
         wrong: &dyn Fn(&'static str) -> OptionFileError,
-    ) -> Parsed {
+    ) -> ParseResult {
         let (word, path) = split_once(directive, is_space);
         // MySQL's clients ignore unknown directives.
         if !matches!(word, b"include" | b"includedir") {
@@ -174,9 +174,9 @@ impl Found {
     }
 
     /// Reads the `.cnf` files of a directory, in the order of their names.
-    fn read_directory(&mut self, directory: &Path, depth: usize) -> Parsed {
+    fn read_directory(&mut self, directory: &Path, depth: usize) -> ParseResult {
         let files: BTreeSet<PathBuf> = fs::read_dir(expand_home(directory))
-            .map_err(unreadable(directory))?
+            .map_err(unreadable_error(directory))?
             .filter_map(|entry| Some(entry.ok()?.path()))
             .filter(|file| file.extension().is_some_and(|end| end == "cnf"))
             .collect();
@@ -193,7 +193,11 @@ impl Found {
             .files
             .iter()
             .any(|file| file.starts_with(expand_home(path)));
-        let how = if was_read { NOT_AGAIN } else { "is ignored" };
+        let how = if was_read {
+            REPEATED_INCLUDE_MARKER
+        } else {
+            "is ignored"
+        };
         let why = format!(
             "{} {how}, because includes are nested ten deep",
             path.display()
@@ -208,18 +212,18 @@ impl Found {
 /// Returns whether a message in [`Found::left_out`] is about an include that has been read before,
 /// at least in part. Most likely it is circular, and nothing is lost.
 pub(super) fn is_about_repeated_include(message: &str) -> bool {
-    message.contains(NOT_AGAIN)
+    message.contains(REPEATED_INCLUDE_MARKER)
 }
 
-type Parsed = Result<(), OptionFileError>;
+type ParseResult = Result<(), OptionFileError>;
 
-fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> OptionFileError {
+fn unreadable_error(path: &Path) -> impl FnOnce(io::Error) -> OptionFileError {
     let file = path.to_owned();
     |cause| OptionFileError::Unreadable { file, cause }
 }
 
 /// Returns the contents of a file, or `None` if it is world-writable.
-fn contents(path: &Path) -> io::Result<Option<Vec<u8>>> {
+fn read_unless_world_writable(path: &Path) -> io::Result<Option<Vec<u8>>> {
     let metadata = fs::metadata(path)?;
     if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
         return Ok(None);

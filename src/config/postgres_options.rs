@@ -7,10 +7,10 @@ use std::{fs, io};
 use super::access::why_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
-use super::sourced::{ConfigError, Sourced, invalid};
+use super::sourced::{ConfigError, Sourced, invalid_value};
 use crate::store::{AnyField, Extra, Field, Fields, Passwords};
 use crate::system::files::{expand_home, read_text};
-use crate::url::{self, normalise};
+use crate::url::{self, normalise_parameter_name};
 
 const VARIABLES: [(&str, AnyField); 18] = [
     ("PGHOST", AnyField::Public(Field::Host)),
@@ -37,16 +37,19 @@ const VARIABLES: [(&str, AnyField); 18] = [
 ];
 
 /// Completes dblock's own settings for PostgreSQL.
-pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, ConfigError> {
+pub(super) fn add_libpq_settings(
+    own: Layer,
+    environment: &Environment,
+) -> Result<Layer, ConfigError> {
     reject_unsupported(&own.fields, environment)?;
-    let variables = of_variables(&own.fields, environment)?;
+    let variables = layer_from_variables(&own.fields, environment)?;
     let mut layer = own.or(variables);
 
     drop_missing_files(&mut layer.fields);
     if let Some(home) = environment.home() {
         add_certificates(&mut layer.fields, &home.join(".postgresql"));
     }
-    if layer.password_command.is_none() && layer.fields.filled(Field::Password).is_none() {
+    if layer.password_command.is_none() && layer.fields.non_empty(Field::Password).is_none() {
         add_passwords(&mut layer, environment);
     }
     Ok(layer)
@@ -57,7 +60,7 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
     for name in ["PGSERVICE", "PGHOSTADDR"] {
         // The locks would silently be on another server than the one that psql shows.
         if !own.has(Field::Host) && environment.get(name).is_some() {
-            return Err(invalid(
+            return Err(invalid_value(
                 name,
                 "dblock does not read it; name the host in the URL",
             ));
@@ -70,13 +73,13 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
             .is_some_and(|value| value == "require")
         {
             let why = "dblock cannot enforce 'require'; set the variable only for the job";
-            return Err(invalid(name, why));
+            return Err(invalid_value(name, why));
         }
     }
     Ok(())
 }
 
-fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, ConfigError> {
+fn layer_from_variables(own: &Fields, environment: &Environment) -> Result<Layer, ConfigError> {
     let mut layer = Layer::default();
     let requires_tls = environment
         .get("PGREQUIRESSL")
@@ -86,7 +89,7 @@ fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, Config
     }
 
     for (name, field) in VARIABLES {
-        if applies(field, own, environment)
+        if should_use_variable(field, own, environment)
             && let Some(text) = environment.text(name)?
         {
             layer.fields.insert(field, text, name);
@@ -99,7 +102,7 @@ fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, Config
 
 /// Returns whether to use libpq's variable for a field. The variable may be meant for the job's own
 /// database.
-fn applies(field: AnyField, own: &Fields, environment: &Environment) -> bool {
+fn should_use_variable(field: AnyField, own: &Fields, environment: &Environment) -> bool {
     let agrees = |field, name| match (own.get(field), environment.get(name)) {
         (Some(own), Some(variable)) => own == variable,
         _ => true,
@@ -117,10 +120,13 @@ fn applies(field: AnyField, own: &Fields, environment: &Environment) -> bool {
 }
 
 /// Returns the schema that a URL names for an application's own tables.
-pub(super) fn schema(url: &str) -> Option<String> {
+pub(super) fn schema_in_url(url: &str) -> Option<String> {
     let (_, query) = url::split_query(url.trim())?;
-    for (name, value) in url::parameters(query) {
-        if matches!(&*normalise(name), "schema" | "currentschema" | "searchpath") {
+    for (name, value) in url::query_parameters(query) {
+        if matches!(
+            &*normalise_parameter_name(name),
+            "schema" | "currentschema" | "searchpath"
+        ) {
             return Some(value.to_owned());
         }
     }
@@ -128,7 +134,7 @@ pub(super) fn schema(url: &str) -> Option<String> {
 }
 
 /// Returns a warning if a variable decides where the locks are, for a URL that all jobs share.
-pub(super) fn redirection(fields: &Fields) -> Option<String> {
+pub(super) fn redirection_warning(fields: &Fields) -> Option<String> {
     for (name, field) in VARIABLES {
         if let AnyField::Public(Field::Host | Field::Port | Field::Database) = field
             && let Some((_, origin)) = fields.with_origin(field)

@@ -12,13 +12,13 @@ use crate::store::{Field, Fields, LoginSource, StoreError, phrases};
 
 /// Returns a source that rereads the login by calling `merge`. The source fails if the settings now
 /// name another server, whose password must not be sent to the original server.
-pub(super) fn by_rereading(
+pub(super) fn rereading_login_source(
     first: &Fields,
     merge: impl Fn() -> Result<Fields, ConfigError> + Send + Sync + RefUnwindSafe + 'static,
 ) -> LoginSource {
-    let first_server = server(first);
+    let first_server = server_identity(first);
     let read = move |_| match merge() {
-        Ok(fields) if server(&fields) == first_server => Ok(fields),
+        Ok(fields) if server_identity(&fields) == first_server => Ok(fields),
         Ok(_) => Err(StoreError::Denied(
             "the settings now name another server".into(),
         )),
@@ -32,13 +32,13 @@ pub(super) fn by_rereading(
     }
 }
 
-fn server(fields: &Fields) -> [Option<String>; 3] {
+fn server_identity(fields: &Fields) -> [Option<String>; 3] {
     [Field::Host, Field::Port, Field::Socket].map(|field| fields.get(field).map(str::to_owned))
 }
 
 /// Returns the source that runs `password-command`. It may take most of the `connect` timeout,
 /// unless the login is urgent.
-pub(super) fn by_command(
+pub(super) fn command_login_source(
     command: &Sourced<String>,
     first: &Fields,
     connect: Duration,
@@ -71,7 +71,7 @@ fn run_command(
     limit: Duration,
     remedy: &str,
 ) -> Result<String, StoreError> {
-    let message = |what: &str| phrases::about_password_command(&command.origin, what);
+    let message = |what: &str| phrases::password_command_message(&command.origin, what);
     let output = match capture(&command.value, credential_variables(None), limit) {
         Ok(output) => output,
         Err(CaptureError::TimedOut) => {

@@ -11,7 +11,7 @@ use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::sys::statvfs::FsFlags;
 
 use super::access::why_unreadable;
-use super::sourced::{ConfigError, invalid};
+use super::sourced::{ConfigError, invalid_value};
 use crate::masking::{is_url, password_after, secrets_in_word};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
@@ -20,24 +20,27 @@ use crate::url::{self, AFTER_SCHEME};
 
 /// Hides the password of a URL on the command line from ps(1), as MySQL's clients do,
 /// and keeps all passwords out of core files.
-pub(crate) fn protect(args: &[OsString]) {
-    if args.iter().any(|arg| password(arg.as_bytes()).is_some()) {
-        origin::change_command_line(mask);
+pub(crate) fn hide_passwords_of_process(args: &[OsString]) {
+    if args
+        .iter()
+        .any(|arg| password_span_in_argument(arg.as_bytes()).is_some())
+    {
+        origin::change_command_line(mask_command_line);
     }
-    origin::prevent_cores();
+    origin::prevent_core_dumps();
 }
 
 /// Overwrites the passwords in the command line that ps(1) shows.
-fn mask(line: &mut [u8]) {
+fn mask_command_line(line: &mut [u8]) {
     for word in line.split_mut(|&byte| byte == 0) {
-        if let Some(place) = password(word) {
+        if let Some(place) = password_span_in_argument(word) {
             word[place].fill(b'*');
         }
     }
 }
 
 /// Returns where the password is in an argument that is a URL.
-fn password(argument: &[u8]) -> Option<Range<usize>> {
+fn password_span_in_argument(argument: &[u8]) -> Option<Range<usize>> {
     let text = str::from_utf8(argument).unwrap_or_default();
     if Address::has_keywords(text.trim_start_matches("--url=")) {
         let start = url::password_in_parameter(argument)?;
@@ -69,14 +72,14 @@ pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigE
             "cannot read the password from {} ({source})",
             path.display()
         );
-        invalid(&what, why_unreadable(path, &error))
+        invalid_value(&what, why_unreadable(path, &error))
     })?;
 
     Ok(Secret::new(text.strip_suffix('\n').unwrap_or(&text).into()))
 }
 
 /// Returns a warning if a file that contains a password is world-readable.
-pub(super) fn warning(path: &Path) -> Option<String> {
+pub(super) fn world_readable_warning(path: &Path) -> Option<String> {
     let expanded = expand_home(path);
     if !is_world_readable(&expanded) || is_container_secret(&expanded) {
         return None;
@@ -117,7 +120,9 @@ mod tests {
 
     #[test]
     fn the_password_of_a_url_is_found() {
-        let found = |text: &str| password(text.as_bytes()).map(|place| text[place].to_owned());
+        let found = |text: &str| {
+            password_span_in_argument(text.as_bytes()).map(|place| text[place].to_owned())
+        };
         assert_eq!(found("mysql://u:p@h/d").as_deref(), Some("p"));
         assert_eq!(found("--url=mysql://u:p@w:x@h/d").as_deref(), Some("p@w:x"));
         assert_eq!(found("redis://:p@h").as_deref(), Some("p"));
@@ -128,7 +133,10 @@ mod tests {
         );
         assert_eq!(found("redis://h?token=p&db=1").as_deref(), Some("p"));
         assert_eq!(found("--url=host=h password=p").as_deref(), Some("p"));
-        assert_eq!(password(b"mysql://u:\xff@h/d"), Some(10..11));
+        assert_eq!(
+            password_span_in_argument(b"mysql://u:\xff@h/d"),
+            Some(10..11)
+        );
         assert_eq!(found("mysql://u@h/d"), None);
         assert_eq!(found("mysql://u:@h/d"), None);
         assert_eq!(found("mysql://h:3306/d"), None);

@@ -52,7 +52,7 @@ impl Settings {
             return store;
         }
         let mut store = self.endpoint.open_with(limits, replica_reads);
-        store.set_retention_if_enabled(self.history_keep.for_runs());
+        store.set_retention_if_enabled(self.history_keep.max_age_for_runs());
         store
     }
 }
@@ -88,11 +88,12 @@ pub(crate) enum HistoryKeep {
 }
 
 impl HistoryKeep {
-    pub(super) fn of(file: &ConfigFile) -> Result<Self, ConfigError> {
+    pub(super) fn from_file(file: &ConfigFile) -> Result<Self, ConfigError> {
         let Some(entry) = file.get("history-keep") else {
             return Ok(Self::Unset);
         };
-        let keep = durations::retention(&entry.text).map_err(|why| entry.invalid(why))?;
+        let keep = durations::parse_retention(&entry.text)
+            .map_err(|why| entry.invalid_value_error(why))?;
         Ok(if is_ambiguous(&entry.text) {
             Self::Ambiguous
         } else if durations::lacks_unit(&entry.text) {
@@ -104,7 +105,7 @@ impl HistoryKeep {
 
     /// Returns the age at which runs delete entries. The default is long because a host
     /// cannot know the `--keep` of a `dblock gc` on another host.
-    pub(crate) fn for_runs(&self) -> Duration {
+    pub(crate) fn max_age_for_runs(&self) -> Duration {
         match self {
             Self::Unset => Duration::from_secs(731 * 86_400),
             Self::For(keep) => *keep,
@@ -113,7 +114,7 @@ impl HistoryKeep {
     }
 
     /// Returns the age at which `dblock gc` deletes entries.
-    pub(crate) fn for_gc(&self) -> Duration {
+    pub(crate) fn max_age_for_gc(&self) -> Duration {
         match self {
             Self::Unset => Duration::from_secs(90 * 86_400),
             Self::For(keep) | Self::Doubtful(keep) => *keep,

@@ -14,7 +14,7 @@ pub enum ConfigError {
 }
 
 /// Returns the error for an invalid value from `origin`.
-pub(super) fn invalid(origin: &str, why: impl Display) -> ConfigError {
+pub(super) fn invalid_value(origin: &str, why: impl Display) -> ConfigError {
     match origin {
         "--url" => ConfigError::Usage(format!("{origin}: {why}")),
         _ => ConfigError::Config(format!("{origin}: {why}")),
@@ -26,7 +26,7 @@ pub(super) fn not_utf8(name: impl Display) -> ConfigError {
 }
 
 /// Returns the known name that is most like `name`, if one is like it at all.
-pub(super) fn nearest<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
+pub(super) fn most_similar_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
     let (nearest, _) = known
         .iter()
         .filter(|known| crate::cli::resembles(name, known))
@@ -36,8 +36,8 @@ pub(super) fn nearest<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
 }
 
 /// Returns the message for a name that is not among the `known` ones.
-pub(super) fn unknown(name: &str, known: &[&str]) -> String {
-    match nearest(name, known) {
+pub(super) fn unknown_name_message(name: &str, known: &[&str]) -> String {
+    match most_similar_name(name, known) {
         Some(nearest) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
         None => format!(
             "unknown name '{name}'; the names supported are {}",

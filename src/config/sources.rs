@@ -13,7 +13,7 @@ use super::file::{ConfigFile, FileCache, FoundFile, SharedFile, file_for_caller}
 use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
-use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
+use super::sourced::{ConfigError, Sourced, invalid_value, not_utf8};
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
 use crate::masking::without_passwords;
@@ -26,14 +26,14 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// line. Fails if no store is configured.
 pub(crate) fn settings() -> Result<Settings, ConfigError> {
     let settings = Sources::new(&StoreArgs::default()).settings()?;
-    settings.ok_or_else(nothing_configured)
+    settings.ok_or_else(no_store_error)
 }
 
 pub(crate) const NO_STORE: &str = "no store is configured";
 
 /// Returns the error for a command that needs a store.
-pub(crate) fn nothing_configured() -> ConfigError {
-    let file = file_for_caller(&Environment::of_process());
+pub(crate) fn no_store_error() -> ConfigError {
+    let file = file_for_caller(&Environment::from_process());
     if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
         return ConfigError::Config(format!(
             "no store is configured inside this job: a job does not inherit DBLOCK_URL, --url or \
@@ -52,7 +52,7 @@ pub(crate) fn nothing_configured() -> ConfigError {
     ))
 }
 
-/// Returns the rest of a line that [`nothing_configured`] has begun with [`NO_STORE`] and a colon.
+/// Returns the rest of a line that [`no_store_error`] has begun with [`NO_STORE`] and a colon.
 /// The public [`ConfigError`] has no room for the two parts.
 pub(crate) fn advice_for_no_store(line: &str) -> Option<&str> {
     line.strip_prefix(NO_STORE)
@@ -73,7 +73,7 @@ impl Sources {
     pub(crate) fn new(args: &StoreArgs) -> Self {
         Self {
             args: args.clone(),
-            environment: Environment::of_process(),
+            environment: Environment::from_process(),
             file: OnceLock::new(),
             reads_password: true,
         }
@@ -127,7 +127,7 @@ impl Sources {
 
     /// Describes how the command line and the environment choose a store. It reads no file, and has
     /// no password.
-    pub(crate) fn choice_of_store(&self) -> String {
+    pub(crate) fn describe_store_choice(&self) -> String {
         let args = &self.args;
         let url = args
             .url
@@ -151,7 +151,7 @@ impl Sources {
         let file = self.file()?;
 
         let mut url_layer = Layer::default();
-        let named = self.address(&mut url_layer)?;
+        let named = self.resolve_address(&mut url_layer)?;
         let named_address = named.as_ref().map(|named| &named.value);
         let mysql = MysqlOptions::read(args, environment, named_address)?;
         let Some(mut address) = named.or(mysql.address.clone()) else {
@@ -159,16 +159,16 @@ impl Sources {
         };
 
         let has_login = address.value.login() != Login::None;
-        let own = command_line(args, has_login)?
+        let own = command_line_layer(args, has_login)?
             .or(url_layer)
             .or(environment.layer(has_login && self.reads_password)?)
             .or(file.layer(has_login, self.reads_password)?);
-        let mut merged = mysql.complete(own);
+        let mut merged = mysql.merge_under(own);
         if address.value.scheme() == "postgres" {
-            merged = postgres_options::complete(merged, environment)?;
+            merged = postgres_options::add_libpq_settings(merged, environment)?;
             let is_url_from_file = args.url.is_none() && environment.get("DBLOCK_URL").is_none();
             if is_url_from_file {
-                let warning = postgres_options::redirection(&merged.fields);
+                let warning = postgres_options::redirection_warning(&merged.fields);
                 merged.warnings.extend(warning);
             }
         }
@@ -190,41 +190,45 @@ impl Sources {
             None => CONNECT_TIMEOUT,
         };
         let password_command = merged.password_command.as_ref().map(|command| {
-            let source = rotation::by_command(command, &merged.fields, connect_timeout);
+            let source = rotation::command_login_source(command, &merged.fields, connect_timeout);
             PasswordCommand::new(source)
         });
         address.fields.login_source = match &password_command {
             Some(command) => Some(command.source()),
-            None if address.login() != Login::None => self.rereading(&merged),
+            None if address.login() != Login::None => self.login_source_if_rereadable(&merged),
             None => None,
         };
 
         let mut warnings = merged.warnings.clone();
         let mut advice = merged.advice.clone();
         // If the password is really a path, it would not help to hide it.
-        let mistaken_path = lints::path_as_password(&address);
-        match merged.password_file.as_deref().and_then(secret::warning) {
+        let mistaken_path = lints::check_path_as_password(&address);
+        match merged
+            .password_file
+            .as_deref()
+            .and_then(secret::world_readable_warning)
+        {
             Some(exposure) => warnings.push(mistaken_path.unwrap_or(exposure)),
             None => advice.extend(mistaken_path),
         }
         if merged.password_command.is_none() {
-            advice.extend(lints::password(&address));
+            advice.extend(lints::check_password(&address));
         }
-        advice.extend(file.durations().filter_map(lints::entry));
+        advice.extend(file.durations().filter_map(lints::check_duration_entry));
 
         Ok(Some(Settings {
             warnings,
             advice,
             connect_timeout,
             history: file.get("history").is_none_or(|entry| entry.is_true()),
-            history_keep: HistoryKeep::of(file)?,
+            history_keep: HistoryKeep::from_file(file)?,
             schema: merged.schema.clone(),
             password_command,
             endpoint: address.endpoint().map(Into::into).map_err(|why| {
                 if why.is_located() {
                     ConfigError::Config(why.to_string())
                 } else {
-                    invalid(&origin, why)
+                    invalid_value(&origin, why)
                 }
             })?,
             address,
@@ -234,9 +238,9 @@ impl Sources {
 
     /// Returns a login source that rereads all settings, or `None` if one of the files can be read
     /// only once, such as a pipe.
-    fn rereading(&self, merged: &Layer) -> Option<LoginSource> {
+    fn login_source_if_rereadable(&self, merged: &Layer) -> Option<LoginSource> {
         let mut paths = Vec::new();
-        if let Some(path) = self.environment.file("DBLOCK_PASSWORD_FILE") {
+        if let Some(path) = self.environment.file_path("DBLOCK_PASSWORD_FILE") {
             paths.push(path.to_owned());
         }
         if let Some(path) = self.password_file() {
@@ -249,22 +253,25 @@ impl Sources {
 
         let args = self.args.clone();
         let environment = self.environment.clone();
-        Some(rotation::by_rereading(&merged.fields, move || {
-            let sources = Self {
-                args: args.clone(),
-                environment: environment.clone(),
-                file: OnceLock::new(),
-                reads_password: true,
-            };
-            let (_, merged) = sources.merge()?.ok_or_else(nothing_configured)?;
-            Ok(merged.fields)
-        }))
+        Some(rotation::rereading_login_source(
+            &merged.fields,
+            move || {
+                let sources = Self {
+                    args: args.clone(),
+                    environment: environment.clone(),
+                    file: OnceLock::new(),
+                    reads_password: true,
+                };
+                let (_, merged) = sources.merge()?.ok_or_else(no_store_error)?;
+                Ok(merged.fields)
+            },
+        ))
     }
 
     /// Returns the store that `--local` or the highest-priority URL names, and fills in its layer.
-    fn address(&self, layer: &mut Layer) -> Result<Option<Sourced<Address>>, ConfigError> {
+    fn resolve_address(&self, layer: &mut Layer) -> Result<Option<Sourced<Address>>, ConfigError> {
         if self.args.local {
-            let path = self.environment.local_file()?;
+            let path = self.environment.local_lock_file()?;
             let address =
                 Address::embedded(&path, "--local").ok_or_else(|| not_utf8(path.display()))?;
             layer.fields = address.fields.clone();
@@ -284,19 +291,19 @@ impl Sources {
         };
         let url = url
             .to_str()
-            .ok_or_else(|| invalid(&origin, "it is not UTF-8"))?;
-        let address = Address::read(url, &origin).map_err(|why| invalid(&origin, why))?;
+            .ok_or_else(|| invalid_value(&origin, "it is not UTF-8"))?;
+        let address = Address::read(url, &origin).map_err(|why| invalid_value(&origin, why))?;
 
         if let Some(path) = address.fields.get(Field::Path) {
-            let advice = lints::lock_file(path, origin == "DBLOCK_URL", in_file)
-                .map_err(|why| invalid(&origin, why))?;
+            let advice = lints::check_lock_file_path(path, origin == "DBLOCK_URL", in_file)
+                .map_err(|why| invalid_value(&origin, why))?;
             layer.advice.extend(advice);
-        } else if let Some(why) = lints::url(url) {
+        } else if let Some(why) = lints::check_url(url) {
             layer.advice.push(format!("{origin}: {why}"));
         }
 
         if address.scheme() == "postgres" {
-            layer.schema = postgres_options::schema(url);
+            layer.schema = postgres_options::schema_in_url(url);
         }
         if layer.schema.is_some() {
             layer.advice.push(format!(
@@ -320,7 +327,7 @@ impl Sources {
 }
 
 /// Returns the layer of all options but `--url`.
-fn command_line(args: &StoreArgs, has_login: bool) -> Result<Layer, ConfigError> {
+fn command_line_layer(args: &StoreArgs, has_login: bool) -> Result<Layer, ConfigError> {
     let mut layer = Layer::default();
     if let Some(limit) = args.connect_timeout {
         layer.connect_timeout = Some(Sourced::new(limit, "--connect-timeout"));
@@ -363,7 +370,7 @@ mod tests {
             environment: environment.clone(),
             ..Sources::new(args)
         };
-        sources.settings()?.ok_or_else(nothing_configured)
+        sources.settings()?.ok_or_else(no_store_error)
     }
 
     fn refused(args: &StoreArgs, environment: &Environment) -> ConfigError {

@@ -1,7 +1,9 @@
 //! Fuzzing of crontabs: a conversion is stable, and changes no other line.
 
 use super::tests::{FakeHost, OPTIONS, converted};
-use super::{Answers, ConvertOptions, Mode, Table, advice, check, propose, review, undo};
+use super::{
+    Answers, ConvertOptions, Mode, Table, collect_advice, find_mistakes, propose, review, undo,
+};
 use crate::fuzz;
 
 #[test]
@@ -20,24 +22,24 @@ fn crontabs() {
         let Ok(table) = Table::read(text, None, &FakeHost) else {
             return false;
         };
-        check(&table, &FakeHost);
+        find_mistakes(&table, &FakeHost);
         review(&table, &FakeHost);
         undo(&table).ok();
-        assert_answers_last(&table);
+        assert_second_install_changes_nothing(&table);
         let Ok(once) = converted(text, Some(table.format)) else {
             return false;
         };
         let twice = converted(&once.text, Some(table.format)).expect("its own output");
         assert_eq!(twice.text, once.text);
         let new = Table::read(&once.text, Some(table.format), &FakeHost).expect("its own output");
-        advice(&new, &FakeHost);
+        collect_advice(&new, &FakeHost);
         assert_eq!(once.text.lines().count(), text.lines().count());
         true
     });
 }
 
 /// Checks that a second `--install` asks nothing and changes nothing.
-fn assert_answers_last(table: &Table<'_>) {
+fn assert_second_install_changes_nothing(table: &Table<'_>) {
     let options = ConvertOptions {
         mode: Mode::Install { reruns: false },
         ..OPTIONS

@@ -28,7 +28,7 @@ pub(crate) trait CronHost: NameLookup {
     fn file_for_settings(&self, user: Option<&str>) -> &'static str;
 
     /// Returns what a run would make of its settings. It connects to nothing.
-    fn store(&self, launch: &Launch<'_>) -> StoreSetting;
+    fn store_setting(&self, launch: &Launch<'_>) -> StoreSetting;
 
     /// Returns why the configuration file makes a run with these options fail, if the file can be read.
     fn settings_fault(&self, launch: &Launch<'_>, options: &[String]) -> Option<String>;
@@ -56,13 +56,13 @@ pub(crate) enum StoreSetting {
 /// If the store's settings are unknown, every password variable counts as withheld.
 pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn CronHost) -> Option<&'a str> {
     launch
-        .passwords()
+        .password_variables()
         .into_iter()
         .find(|name| is_withheld(name, launch, host))
 }
 
 fn is_withheld(variable: &str, launch: &Launch<'_>, host: &dyn CronHost) -> bool {
-    match host.store(launch) {
+    match host.store_setting(launch) {
         StoreSetting::Found { hidden, .. } => hidden.contains(&variable),
         StoreSetting::Missing | StoreSetting::Refused(_) | StoreSetting::Unknown => true,
     }
@@ -70,7 +70,7 @@ fn is_withheld(variable: &str, launch: &Launch<'_>, host: &dyn CronHost) -> bool
 
 /// Why a command of plain words needs its shell all the same.
 #[derive(Clone, Copy)]
-pub(super) struct NeedOfShell {
+pub(super) struct ShellRequirement {
     /// What the program is.
     pub what: &'static str,
     /// Whether the command is known to go wrong without the shell.
@@ -98,11 +98,11 @@ const BASHISMS: [&str; 16] = [
 ];
 
 /// Returns why a program of a job needs the job's shell, if it does.
-pub(super) fn need_of_shell(
+pub(super) fn shell_requirement(
     job: &JobLine<'_>,
     program: &str,
     host: &dyn CronHost,
-) -> Option<NeedOfShell> {
+) -> Option<ShellRequirement> {
     // A shell interprets a script without a `#!` line itself. Without the shell, glibc falls back
     // on /bin/sh, and musl has no fallback.
     let has_fallback = cfg!(target_env = "gnu");
@@ -111,7 +111,7 @@ pub(super) fn need_of_shell(
         && let Some(text) = host.read_script(program, job.user, job.path())
         && !text.starts_with("#!")
     {
-        return Some(NeedOfShell {
+        return Some(ShellRequirement {
             what: "a script without a '#!' line",
             is_certain: !has_fallback || BASHISMS.iter().any(|form| text.contains(form)),
         });
@@ -119,7 +119,7 @@ pub(super) fn need_of_shell(
 
     let bash_env = host.read_script(job.variable("BASH_ENV")?, job.user, job.path())?;
     if bash_env.lines().any(|line| defines_function(line, program)) {
-        return Some(NeedOfShell {
+        return Some(ShellRequirement {
             what: "a function of BASH_ENV",
             is_certain: true,
         });

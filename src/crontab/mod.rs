@@ -30,10 +30,10 @@ pub(crate) use ask::answers::{Answers, Draft};
 pub(crate) use ask::changes::{ChangedLine, changed_lines};
 pub(crate) use ask::proposals::{Proposal, propose, remarks_on_proposed_lines};
 pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
-pub(crate) use check::advice::advice;
-pub(crate) use check::flocks::shared_flocks;
-pub(crate) use check::mistakes::check;
-pub(crate) use check::review::{missing_settings, review};
+pub(crate) use check::advice::collect_advice;
+pub(crate) use check::flocks::check_shared_flocks;
+pub(crate) use check::mistakes::find_mistakes;
+pub(crate) use check::review::{check_missing_settings, review};
 pub(crate) use check::settings::advice_on_settings;
 pub(crate) use host::{CronHost, StoreSetting};
 pub(crate) use judge::doubts::has_dated_release;
@@ -42,7 +42,9 @@ pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL};
 pub(crate) use read::launch::Launch;
 pub(crate) use read::naming::without_checksum;
 pub(crate) use read::redirections::file_for_errors;
-pub(crate) use read::scheduled::{ExpectedJob, abandoned_keys, expected, undeclarable};
+pub(crate) use read::scheduled::{
+    ExpectedJob, abandoned_keys, expected_jobs, notes_on_undeclarable_jobs,
+};
 pub(crate) use read::table::{NameLookup, Table};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::remedies::Placement;

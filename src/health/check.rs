@@ -7,9 +7,9 @@ use super::facts::Facts;
 use super::kind::Gravity;
 use super::overview::Overview;
 use super::service;
-use crate::lock::{Key, State, Who};
-use crate::output::sentences::frequency;
-use crate::output::text::{local, rough};
+use crate::lock::{HolderDisplay, Key, State};
+use crate::output::sentences::format_frequency;
+use crate::output::text::{format_duration, format_full_time};
 use crate::system::moment::StoreTime;
 
 /// The severity of a finding.
@@ -71,7 +71,7 @@ impl CheckResult {
     pub(crate) fn add_rows(&mut self, overview: &Overview, max_held: Option<Duration>) {
         for row in &overview.rows {
             let key = &row.grant.key;
-            let who = Who(row);
+            let who = HolderDisplay(row);
             let is_held_too_long = max_held.is_some_and(|most| row.held > most);
             if row.state.is_live() {
                 self.held += 1;
@@ -86,7 +86,7 @@ impl CheckResult {
                 let text = format!("\"{key}\" of {who} expired and was never released");
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             } else if row.state.is_live() && is_held_too_long {
-                let held = rough(row.held);
+                let held = format_duration(row.held);
                 let text = format!("\"{key}\" has been held by {who} for {held}");
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             }
@@ -117,10 +117,10 @@ impl CheckResult {
             self.overdue += 1;
             let since = match schedule.job.last_success() {
                 Some((_host, at)) => at,
-                None => schedule.job.since(),
+                None => schedule.job.done_or_created_at(),
             };
-            let ago = rough(schedule.job.now.since(since));
-            let every = frequency(schedule);
+            let ago = format_duration(schedule.job.now.since(since));
+            let every = format_frequency(schedule);
             let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
             self.add(Level::Critical, text, Some(diagnosis));
         } else if service::diagnose(facts).is_some() {
@@ -146,13 +146,13 @@ impl CheckResult {
     ) {
         let mut text = match last {
             SuccessAge::Recent(at) => {
-                let text = format!("\"{key}\" last succeeded {}", local(at));
+                let text = format!("\"{key}\" last succeeded {}", format_full_time(at));
                 self.add(Level::Ok, text, diagnosis);
                 return;
             }
             SuccessAge::OlderThan(max_age, at) => {
-                let max_age = rough(max_age);
-                let at = local(at);
+                let max_age = format_duration(max_age);
+                let at = format_full_time(at);
                 format!("\"{key}\" has not succeeded in the last {max_age}, last success {at}")
             }
             SuccessAge::Never => format!("\"{key}\" has no successful run on record"),

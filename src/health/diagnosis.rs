@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::kind::DiagnosisKind;
-use crate::output::text::plain;
+use crate::output::text::sanitize;
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl FollowUp {
     }
 
     pub(super) fn with_effect(self, effect: &str) -> Self {
-        let effect = Some(plain(effect));
+        let effect = Some(sanitize(effect));
         Self { effect, ..self }
     }
 
@@ -86,8 +86,8 @@ impl Diagnosis {
     pub(crate) fn new(kind: DiagnosisKind, headline: &str, step: &str) -> Self {
         Self {
             kind,
-            headline: plain(headline),
-            step: NextStep::Sentence(plain(step)),
+            headline: sanitize(headline),
+            step: NextStep::Sentence(sanitize(step)),
             effect: None,
             follow_ups: Vec::new(),
             is_warning: false,
@@ -95,15 +95,15 @@ impl Diagnosis {
     }
 
     /// Returns a diagnosis whose next step is a command.
-    pub(crate) fn of_command(kind: DiagnosisKind, headline: &str, command: &str) -> Self {
+    pub(crate) fn with_command_step(kind: DiagnosisKind, headline: &str, command: &str) -> Self {
         Self {
-            step: NextStep::Command(plain(command)),
+            step: NextStep::Command(sanitize(command)),
             ..Self::new(kind, headline, "")
         }
     }
 
     pub(super) fn with_effect(self, effect: &str) -> Self {
-        let effect = Some(plain(effect));
+        let effect = Some(sanitize(effect));
         Self { effect, ..self }
     }
 
@@ -112,11 +112,11 @@ impl Diagnosis {
     }
 
     /// Adds a command that only a card has room for.
-    pub(crate) fn followed_by(self, label: &'static str, command: String) -> Self {
-        self.and(FollowUp::only_on_card(label, command))
+    pub(crate) fn with_card_command(self, label: &'static str, command: String) -> Self {
+        self.with_follow_up(FollowUp::only_on_card(label, command))
     }
 
-    pub(crate) fn and(mut self, follow_up: FollowUp) -> Self {
+    pub(crate) fn with_follow_up(mut self, follow_up: FollowUp) -> Self {
         self.follow_ups.push(follow_up);
         self
     }

@@ -8,10 +8,10 @@ use super::past::{Past, Success};
 use crate::lock::{Claimant, Holder, Key, Kind, State, TimeLimit, Waiter};
 use crate::masking::shown_command;
 use crate::output::Suggester;
-use crate::output::sentences::at_host;
-use crate::output::text::moment_in_zone;
+use crate::output::sentences::user_at_host;
+use crate::output::text::format_time_with_zone;
 use crate::records::{Resolution, Service};
-use crate::schedule::{ScheduleState, is_too_long, is_usual};
+use crate::schedule::{ScheduleState, is_too_long, is_usual_duration};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Everything known about a key.
@@ -32,7 +32,7 @@ pub(crate) struct Facts<'a> {
 
 impl<'a> Facts<'a> {
     /// Returns how long the job usually takes.
-    pub(crate) fn usual(&self) -> Option<Duration> {
+    pub(crate) fn usual_duration(&self) -> Option<Duration> {
         self.past
             .usual
             .or_else(|| self.schedule?.job.records.last_duration())
@@ -42,17 +42,19 @@ impl<'a> Facts<'a> {
     /// computed as in earlier versions: 0.2.1 reports any such run as STUCK.
     pub(crate) fn slow_run(&self) -> Option<&Holder> {
         let usual = self.past.earlier_view.usual;
-        self.run_beyond(usual.or_else(|| self.schedule?.job.records.last_duration()))
+        self.run_much_longer_than(usual.or_else(|| self.schedule?.job.records.last_duration()))
     }
 
     /// Returns a slow run, unless a recent success took about as long, the earlier runs were short
     /// only because they were stopped, or the run has its own `--timeout`.
     pub(crate) fn stuck_run(&self) -> Option<&Holder> {
-        let run = self.slow_run().and(self.run_beyond(self.usual()))?;
+        let run = self
+            .slow_run()
+            .and(self.run_much_longer_than(self.usual_duration()))?;
         is_too_long(run, self.longest_success()).then_some(run)
     }
 
-    fn run_beyond(&self, usual: Option<Duration>) -> Option<&Holder> {
+    fn run_much_longer_than(&self, usual: Option<Duration>) -> Option<&Holder> {
         if self.service.is_some() {
             return None;
         }
@@ -60,7 +62,7 @@ impl<'a> Facts<'a> {
         let run = self.oldest_row(Holder::is_running)?;
         // Without a schedule or earlier runs, it may be a service that never ends.
         let has_to_end = usual.is_some() || self.is_overdue();
-        (has_to_end && !is_usual(run.held, usual)).then_some(run)
+        (has_to_end && !is_usual_duration(run.held, usual)).then_some(run)
     }
 
     /// Returns the length of the longest recent success.
@@ -70,7 +72,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the last success. A schedule state also covers hosts that write no history.
-    pub(crate) fn success(&self) -> Option<Success> {
+    pub(crate) fn last_success(&self) -> Option<Success> {
         let in_history = self.past.success.as_ref();
         if let Some(schedule) = self.schedule
             && let Some((host, at)) = schedule.job.last_success()
@@ -122,7 +124,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns whether the job has been due since `moment`, and is not running although it should be.
-    pub(crate) fn has_missed_its_chance_after(&self, moment: StoreTime) -> bool {
+    pub(crate) fn has_failed_to_start_since(&self, moment: StoreTime) -> bool {
         let was_due = self
             .schedule
             .is_some_and(|state| state.job.was_due_after(moment));
@@ -144,12 +146,12 @@ impl<'a> Facts<'a> {
         };
         job.is_overdue()
             && job.failed_at().is_none()
-            && self.has_missed_its_chance_after(job.first_open_due_time())
+            && self.has_failed_to_start_since(job.first_open_due_time())
             && self.has_confirmed_mismatch()
     }
 
     /// Returns the masked command that a kind of trouble is about. Other commands may share a job's key.
-    pub(crate) fn command(&self, kind: DiagnosisKind) -> Option<String> {
+    pub(crate) fn command_for(&self, kind: DiagnosisKind) -> Option<String> {
         let job = self.schedule.map(|state| &state.job);
         let lease = self.oldest_row(|row| row.kind == Kind::Run && row.state != State::Done);
         let holder = lease.map(|row| &row.claimant);
@@ -176,7 +178,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns a host that has lately run the job with a dblock that would refuse `--grace`.
-    pub(super) fn old_host(&self) -> Option<&str> {
+    pub(super) fn host_without_grace_support(&self) -> Option<&str> {
         let in_history = self.past.old_host.as_deref();
         in_history.or_else(|| self.schedule?.old_host.as_deref())
     }
@@ -190,7 +192,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns a row that would keep a new run from acquiring the lock.
-    pub(crate) fn obstacle(&self) -> Option<&Holder> {
+    pub(crate) fn blocking_row(&self) -> Option<&Holder> {
         self.oldest_row(|row| !matches!(row.state, State::Done | State::Expired))
     }
 
@@ -212,7 +214,8 @@ impl<'a> Facts<'a> {
 
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
-            schedule.job.records.was_ever_settled() && schedule.job.since() >= failed_at
+            schedule.job.records.has_success_or_resolution()
+                && schedule.job.done_or_created_at() >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
     }
@@ -223,7 +226,7 @@ impl<'a> Facts<'a> {
             self.past.last.as_ref().and_then(|run| run.end_time()),
             self.past.success.as_ref().map(|run| run.at),
             self.schedule.and_then(|state| state.job.failed_at()),
-            self.success().map(|run| run.at),
+            self.last_success().map(|run| run.at),
         ];
         ends.into_iter().flatten().max()
     }
@@ -242,16 +245,16 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the host of a run with `--at-most-once` whose due time has had no success.
-    pub(crate) fn host_of_only_run(&self) -> Option<&str> {
-        self.schedule?.job.host_of_only_run()
+    pub(crate) fn host_of_at_most_once_run(&self) -> Option<&str> {
+        self.schedule?.job.host_of_at_most_once_run()
     }
 
     /// Returns when the last trouble was resolved, and the text `by WHOM: WHY`. Checks both the
     /// history and the schedule, because either may be missing.
     pub(crate) fn resolution(&self) -> Option<(StoreTime, String)> {
         if let Some(entry) = &self.past.resolution {
-            let by = at_host(&entry.claimant);
-            let why = entry.why_resolved()?;
+            let by = user_at_host(&entry.claimant);
+            let why = entry.resolution_reason()?;
             return Some((entry.end_time()?, format!("by {by}: {why}")));
         }
 
@@ -260,8 +263,8 @@ impl<'a> Facts<'a> {
     }
 
     /// Formats a moment for a sentence.
-    pub(crate) fn time(&self, moment: StoreTime) -> String {
-        moment_in_zone(moment, self.now)
+    pub(crate) fn format_time(&self, moment: StoreTime) -> String {
+        format_time_with_zone(moment, self.now)
     }
 }
 
@@ -270,5 +273,5 @@ pub(super) fn remaining_time_limit(run: &Holder) -> Option<TimeLimit> {
     run.grant
         .owner
         .time_limit()
-        .filter(|limit| run.held <= limit.length)
+        .filter(|limit| run.held <= limit.duration)
 }

@@ -108,7 +108,7 @@ impl DiagnosisKind {
     ];
 
     /// Returns the kind that has this name.
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 

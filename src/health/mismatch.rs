@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use crate::lock::{Holder, Key, millis};
 use crate::masking::shown_command;
-use crate::output::text::{moment_in_zone, rough};
+use crate::output::text::{format_duration, format_time_with_zone};
 use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;
 use crate::schedule::{Mismatch, Remarks, ScheduledStart, SkipReason, Warning};
 use crate::system::moment::HostTime;
 
 /// What to do about a mismatch.
-struct Step {
+struct MismatchStep {
     text: String,
     suggests_grace: bool,
 }
 
-impl Step {
+impl MismatchStep {
     fn without_grace(text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
@@ -51,7 +51,7 @@ pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> Strin
 }
 
 /// Describes two commands that may be one job or two, and says what to do in each case.
-pub(crate) fn suspicion(suspicion: &Suspicion) -> (String, String) {
+pub(crate) fn describe_suspicion(suspicion: &Suspicion) -> (String, String) {
     let [one, other] = describe_jobs(&suspicion.jobs);
     let mut problem =
         format!("{one} and {other} may be two jobs, of which only one runs each time");
@@ -66,7 +66,7 @@ pub(crate) fn suspicion(suspicion: &Suspicion) -> (String, String) {
     (problem, step.to_owned())
 }
 
-fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
+fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep) {
     match mismatch {
         Mismatch::Starts {
             starts,
@@ -81,12 +81,12 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
         Mismatch::TooOften { interval, runs } => {
             let problem = format!(
                 "it runs more often than every {}: {}",
-                rough(*interval),
+                format_duration(*interval),
                 list_times(runs, now)
             );
             let step = "make --every match the scheduler, or have the scheduler start it less often; \
                         a run is skipped only in the first half of the interval";
-            (problem, Step::without_grace(step))
+            (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
@@ -95,15 +95,15 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
                 step += " or database: a schema in the URL does not separate locks";
             }
             let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
-            (problem, Step::without_grace(step))
+            (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Clock { host, skew } => {
-            let difference = rough(millis(skew.saturating_abs()));
+            let difference = format_duration(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
             let problem = format!("the clock of {host} is {difference} {side} the store's");
             let step =
                 format!("synchronize the clock of {host}; 'dblock doctor' there compares the two");
-            (problem, Step::without_grace(step))
+            (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Hosts {
             runs,
@@ -111,14 +111,15 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
         } => {
             let hosts_and_times = runs
                 .iter()
-                .map(|(host, due)| format!("{host} at {}", moment_in_zone(*due, now)))
+                .map(|(host, due)| format!("{host} at {}", format_time_with_zone(*due, now)))
                 .collect::<Vec<_>>()
                 .join(", ");
             let (what, step) = if *have_same_fields {
-                let step = Step::without_grace("give all hosts, or their crontabs, the same zone");
+                let step =
+                    MismatchStep::without_grace("give all hosts, or their crontabs, the same zone");
                 ("zone", step)
             } else {
-                let step = Step {
+                let step = MismatchStep {
                     text:
                         "for one run, add --grace 1h; for two, join the lines in --every with ';'"
                             .to_owned(),
@@ -136,21 +137,21 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
 fn list_times(moments: &[HostTime], now: HostTime) -> String {
     moments
         .iter()
-        .map(|moment| moment_in_zone(*moment, now))
+        .map(|moment| format_time_with_zone(*moment, now))
         .collect::<Vec<_>>()
         .join(", ")
 }
 
-fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> Step {
+fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> MismatchStep {
     let Some(delay) = delay else {
-        return Step::without_grace(
+        return MismatchStep::without_grace(
             "make --every match the scheduler; or start the job at the same times on all \
              hosts, and put those times in --every as a cron expression",
         );
     };
 
     let mut steps = Vec::new();
-    if let Some(offset) = offset.map(utc) {
+    if let Some(offset) = offset.map(format_utc_offset) {
         steps.push(format!(
             "the times would match at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
         ));
@@ -163,20 +164,20 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
         steps.push("make --every match the scheduler".to_owned());
     }
     if may_be_late {
-        let grace = rounded_up(delay);
+        let grace = suggested_grace(delay);
         steps.push(format!(
             "if the job may start this late, add --grace {grace}"
         ));
     }
 
-    Step {
+    MismatchStep {
         text: steps.join("; or "),
         suggests_grace: may_be_late,
     }
 }
 
 /// Returns the message for a start that did not run the job, if `remarks` has a warning.
-pub(crate) fn dropped(
+pub(crate) fn dropped_start_warning(
     key: &Key,
     start: &ScheduledStart,
     skip_reason: &SkipReason,
@@ -187,7 +188,7 @@ pub(crate) fn dropped(
     let (problem, step) = match remarks.warning.as_ref()? {
         Warning::Mismatch(mismatch) => describe(mismatch, remarks.old_host.as_deref(), now),
         Warning::Suspicion(suspected) => {
-            let (problem, step) = suspicion(suspected);
+            let (problem, step) = describe_suspicion(suspected);
             return Some(format!(
                 "\"{key}\" did not run here: {problem}; {step}. This is reported only once"
             ));
@@ -196,14 +197,14 @@ pub(crate) fn dropped(
 
     let mut served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
-            let ended = moment_in_zone(now - *ago, now);
+            let ended = format_time_with_zone(now - *ago, now);
             format!("{host} finished it at {ended}")
         }
         (_, Some(row)) => format!("{} is running it", row.claimant.host),
         (_, None) => "another host is running it".to_owned(),
     };
     if start.calendar().is_some() {
-        let due_at = moment_in_zone(start.due_at, now);
+        let due_at = format_time_with_zone(start.due_at, now);
         served = format!("it was due at {due_at}, and {served}");
     }
 
@@ -231,14 +232,14 @@ fn describe_job(job: &JobIdentity) -> String {
     }
 }
 
-fn utc(seconds: i32) -> String {
+fn format_utc_offset(seconds: i32) -> String {
     let sign = if seconds < 0 { '-' } else { '+' };
     let minutes = seconds.abs() / 60;
     format!("UTC{sign}{:02}:{:02}", minutes / 60, minutes % 60)
 }
 
 /// Returns a value for `--grace` that leaves some room beyond a delay.
-fn rounded_up(delay: Duration) -> String {
+fn suggested_grace(delay: Duration) -> String {
     match delay.as_secs() * 11 / 10 {
         seconds @ ..3600 => format!("{}m", seconds.div_ceil(60)),
         seconds => format!("{}h", seconds.div_ceil(3600)),

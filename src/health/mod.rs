@@ -22,8 +22,8 @@ pub(crate) use diagnosis::{Diagnosis, FollowUp, NextStep};
 pub(crate) use facts::Facts;
 pub(crate) use kind::{AlertSeverity, Alerting, DiagnosisKind, Gravity, Symptom};
 pub(crate) use overview::Overview;
-pub(crate) use past::{Past, RUNS, Success};
+pub(crate) use past::{Past, RUNS_JUDGED, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
-pub(crate) use rules::{REMEMBERED, describe_misses, is_recent};
+pub(crate) use rules::{PAST_TROUBLE_RETENTION, describe_misses, is_recent};
 pub(crate) use service::TOLERATED_DOWNTIME;

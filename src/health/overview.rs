@@ -54,7 +54,10 @@ pub(crate) struct Overview {
 impl Overview {
     /// Builds an overview from the store's rows and schedules. Sorts them again, because the server
     /// may use a different collation.
-    pub(crate) fn of_lock_table(mut rows: Vec<Holder>, mut schedules: Vec<ScheduleState>) -> Self {
+    pub(crate) fn from_lock_table(
+        mut rows: Vec<Holder>,
+        mut schedules: Vec<ScheduleState>,
+    ) -> Self {
         rows.sort_unstable_by(|a, b| {
             (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot))
         });
@@ -97,7 +100,7 @@ impl Overview {
     }
 
     /// Returns whether the lock table has a row, a schedule or a service of a key.
-    pub(crate) fn has(&self, key: &Key) -> bool {
+    pub(crate) fn has_key(&self, key: &Key) -> bool {
         !self.rows_of(key).is_empty()
             || self.schedule_of(key).is_some()
             || self.services.contains_key(key)
@@ -118,7 +121,7 @@ impl Overview {
     }
 
     /// Diagnoses every key.
-    pub(crate) fn judge(&mut self) {
+    pub(crate) fn diagnose_all(&mut self) {
         let mut schedules = std::mem::take(&mut self.schedules);
         for state in &mut schedules {
             let key = state.job.key();
@@ -147,11 +150,12 @@ impl Overview {
     }
 
     /// Replaces all that is known about some keys by a `newer` overview of those keys.
-    pub(crate) fn update(&mut self, keys: &[Key], mut newer: Self) {
+    pub(crate) fn replace_keys(&mut self, keys: &[Key], mut newer: Self) {
         let replaced = HashSet::<_>::from_iter(keys);
         self.rows.retain(|row| !replaced.contains(&row.grant.key));
         self.rows.append(&mut newer.rows);
-        self.schedules.retain(|it| !replaced.contains(it.job.key()));
+        self.schedules
+            .retain(|schedule| !replaced.contains(schedule.job.key()));
         self.schedules.append(&mut newer.schedules);
         self.rows.sort_by(|a, b| a.grant.key.cmp(&b.grant.key));
         self.schedules.sort_by(|a, b| a.job.key().cmp(b.job.key()));

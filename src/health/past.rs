@@ -9,10 +9,10 @@ use crate::store::RunContext;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Number of runs by which a key is judged.
-pub(crate) const RUNS: u32 = 20;
+pub(crate) const RUNS_JUDGED: u32 = 20;
 
 /// Number of successes that are needed to know how long a job usually takes.
-const ENOUGH: usize = 3;
+const SUCCESSES_MIN: usize = 3;
 
 /// A successful run.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Success {
 }
 
 impl Success {
-    fn of(entry: &Entry) -> Option<Self> {
+    fn from_entry(entry: &Entry) -> Option<Self> {
         Some(Self {
             at: entry.end_time()?,
             host: entry.claimant.host.clone(),
@@ -63,7 +63,7 @@ pub(crate) struct Past {
     pub has_slots: bool,
     /// A host whose last run was by a dblock that would refuse `--grace`.
     pub old_host: Option<String>,
-    pub earlier_view: EarlierView,
+    pub earlier_view: LegacyView,
     /// The entries since the last success with `--every`, oldest first. Only `dblock alert` reads them, and
     /// only if another command may hide a lost due time.
     pub since_scheduled_success: Vec<Entry>,
@@ -72,7 +72,7 @@ pub(crate) struct Past {
 /// What versions before 0.2.3 conclude from the same history. An alert must not report a recovery if
 /// a host with such a version would then report the trouble again.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct EarlierView {
+pub(crate) struct LegacyView {
     /// The usual duration of a run. Earlier versions include runs that were stopped.
     pub usual: Option<Duration>,
     /// Whether the last run failed. Earlier versions treat a lost lease as the last run if the loss
@@ -80,11 +80,11 @@ pub(crate) struct EarlierView {
     pub has_failed: bool,
 }
 
-impl EarlierView {
-    fn of(entries: &[Entry], successes: &[Entry]) -> Self {
+impl LegacyView {
+    fn from_history(entries: &[Entry], successes: &[Entry]) -> Self {
         let last_run = entries.iter().rfind(|entry| entry.kind == Kind::Run);
         Self {
-            usual: median_length(successes.iter()),
+            usual: median_duration(successes.iter()),
             has_failed: last_run.is_some_and(|run| is_overtaken(run, successes)),
         }
     }
@@ -114,7 +114,7 @@ impl Past {
         has_slots: false,
         old_host: None,
         since_scheduled_success: Vec::new(),
-        earlier_view: EarlierView {
+        earlier_view: LegacyView {
             usual: None,
             has_failed: false,
         },
@@ -135,23 +135,25 @@ impl Past {
     }
 
     /// Returns how many of the `failures` were not interruptions.
-    pub(super) fn own_failures(&self) -> u32 {
+    pub(super) fn uninterrupted_failures(&self) -> u32 {
         self.failures - self.interruptions
     }
 
     /// Sums up the last entries of a key and its last successes, both oldest first.
-    pub(crate) fn of(entries: &[Entry], successes: &[Entry]) -> Self {
+    pub(crate) fn from_history(entries: &[Entry], successes: &[Entry]) -> Self {
         Self::with_contexts(entries, successes, &HashMap::new())
     }
 
     /// Returns the runs whose contexts [`Self::with_contexts`] needs, apart from the successes.
-    pub(crate) fn runs_that_matter<'a>(
+    pub(crate) fn runs_needing_context<'a>(
         entries: &'a [Entry],
         successes: &'a [Entry],
     ) -> impl Iterator<Item = &'a Entry> {
-        let runs = runs(entries, successes);
-        let last = runs.clone().find(|entry| entry.why_resolved().is_none());
-        let earlier_failures = runs.take_while(|entry| entry.failed()).skip(1);
+        let runs = counted_runs(entries, successes);
+        let last = runs
+            .clone()
+            .find(|entry| entry.resolution_reason().is_none());
+        let earlier_failures = runs.take_while(|entry| entry.is_failure()).skip(1);
         last.into_iter().chain(earlier_failures)
     }
 
@@ -161,15 +163,17 @@ impl Past {
         successes: &[Entry],
         contexts: &HashMap<Grant, RunContext>,
     ) -> Self {
-        let runs = runs(entries, successes);
-        let last = runs.clone().find(|entry| entry.why_resolved().is_none());
+        let runs = counted_runs(entries, successes);
+        let last = runs
+            .clone()
+            .find(|entry| entry.resolution_reason().is_none());
         let context = last.and_then(|run| contexts.get(&run.grant));
         let resolution = runs
             .clone()
             .next()
-            .filter(|entry| entry.why_resolved().is_some());
+            .filter(|entry| entry.resolution_reason().is_some());
 
-        let failed = Vec::from_iter(runs.take_while(|entry| entry.failed()));
+        let failed = Vec::from_iter(runs.take_while(|entry| entry.is_failure()));
         let interruptions = failed
             .iter()
             .filter(|run| run.ending.is_interruption() || was_stopped(run, contexts))
@@ -183,24 +187,24 @@ impl Past {
                 .unwrap_or_default(),
             due: context.and_then(due_time),
             resolution: resolution.cloned().map(Box::new),
-            success: successes.last().and_then(Success::of),
-            usual: median_length(successes.iter().filter(|run| !was_stopped(run, contexts))),
+            success: successes.last().and_then(Success::from_entry),
+            usual: median_duration(successes.iter().filter(|run| !was_stopped(run, contexts))),
             longest: successes.iter().map(|entry| entry.held).max(),
-            failures: u32::try_from(failed.len()).unwrap_or(RUNS),
+            failures: u32::try_from(failed.len()).unwrap_or(RUNS_JUDGED),
             failing_since: failed.last().and_then(|entry| entry.end_time()),
-            interruptions: u32::try_from(interruptions).unwrap_or(RUNS),
+            interruptions: u32::try_from(interruptions).unwrap_or(RUNS_JUDGED),
             last_loss: last_loss(entries),
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
-            old_host: old_host(entries),
+            old_host: host_without_grace_support(entries),
             since_scheduled_success: Vec::new(),
-            earlier_view: EarlierView::of(entries, successes),
+            earlier_view: LegacyView::from_history(entries, successes),
         }
     }
 }
 
 /// Returns the runs that count, the latest first.
-fn runs<'a>(
+fn counted_runs<'a>(
     entries: &'a [Entry],
     successes: &'a [Entry],
 ) -> impl Iterator<Item = &'a Entry> + Clone {
@@ -232,9 +236,9 @@ fn last_loss(entries: &[Entry]) -> Option<(StoreTime, StoreTime)> {
     Some((run.grant_time()?, run.end_time()?))
 }
 
-fn median_length<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration> {
+fn median_duration<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration> {
     let mut lengths = Vec::from_iter(runs.map(|run| run.held));
-    if lengths.len() < ENOUGH {
+    if lengths.len() < SUCCESSES_MIN {
         return None;
     }
 
@@ -242,7 +246,7 @@ fn median_length<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration> 
     Some(lengths[lengths.len() / 2])
 }
 
-fn old_host(entries: &[Entry]) -> Option<String> {
+fn host_without_grace_support(entries: &[Entry]) -> Option<String> {
     let mut upgraded = Vec::new();
     for entry in entries.iter().rev() {
         let host = &entry.claimant.host;

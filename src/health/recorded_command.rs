@@ -5,7 +5,7 @@ use crate::lock::Owner;
 use crate::system::shell::{self, quote};
 
 /// From this version on, a run records its directory only if the recorded command is enough to rerun the job.
-const VOUCHES_FOR_COMMANDS: [u8; 3] = [0, 2, 2];
+const FIRST_VERSION_VOUCHING_FOR_COMMANDS: [u8; 3] = [0, 2, 2];
 
 /// Returns whether a recorded command would rerun the same job. `owner` must belong to a run that
 /// recorded its directory.
@@ -15,7 +15,8 @@ pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
     }
 
     let version = owner.dblock_version();
-    let is_vouched_for = version.is_some_and(|version| version >= VOUCHES_FOR_COMMANDS);
+    let is_vouched_for =
+        version.is_some_and(|version| version >= FIRST_VERSION_VOUCHING_FOR_COMMANDS);
     is_vouched_for && is_quoted_by_dblock(job) && !reads_variable(job)
 }
 
@@ -30,7 +31,7 @@ fn reads_variable(job: &str) -> bool {
 /// Returns the name at the start of the text after a `$`: `CACHE` for `{CACHE}/old`.
 fn variable_name(text: &str) -> &str {
     text.trim_start_matches('{')
-        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+        .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
         .next()
         .unwrap_or_default()
 }
@@ -44,7 +45,10 @@ pub(super) fn short_name(job: &str) -> &str {
 /// Returns whether a recorded command is certainly the one that ran, to judge by its text. Recording
 /// turns newlines into spaces, so no word with a space can be trusted.
 fn is_exact(job: &str) -> bool {
-    is_quoted_by_dblock(job) && shell::words(job).iter().all(|word| !word.contains(' '))
+    is_quoted_by_dblock(job)
+        && shell::split_quoted_words(job)
+            .iter()
+            .all(|word| !word.contains(' '))
 }
 
 /// Returns whether a recorded command is whole. Recording truncates it, and drops passwords and
@@ -54,7 +58,10 @@ fn is_quoted_by_dblock(job: &str) -> bool {
         return false;
     }
 
-    let requoted: Vec<_> = shell::words(job).iter().map(|word| quote(word)).collect();
+    let requoted: Vec<_> = shell::split_quoted_words(job)
+        .iter()
+        .map(|word| quote(word))
+        .collect();
     requoted.join(" ") == job
 }
 
@@ -77,7 +84,7 @@ mod tests {
                     schedule: None,
                     may_start_twice: false,
                 };
-                suggester.run_line(&key(name), &line)
+                suggester.run_command(&key(name), &line)
             } else {
                 None
             }
@@ -106,7 +113,7 @@ mod tests {
             Some("cd '/a b' && dblock run --key='-a b' -- find -name '*.log' ''")
         );
         assert_eq!(
-            suggester.on_key("force-release", &key("--now")),
+            suggester.command_for_key("force-release", &key("--now")),
             "dblock force-release --key=--now"
         );
     }

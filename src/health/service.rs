@@ -6,9 +6,9 @@ use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::Facts;
 use super::kind::DiagnosisKind;
 use crate::lock::{Holder, State};
-use crate::output::sentences::{at_host, note, obstacle};
-use crate::output::text::rough;
-use crate::records::{PROVEN, PROVEN_IF_CLEAN, Service, ServiceRun};
+use crate::output::sentences::{describe_obstacle, note_suffix, user_at_host};
+use crate::output::text::format_duration;
+use crate::records::{MIN_UPTIME, MIN_UPTIME_IF_CLEAN, Service, ServiceRun};
 
 /// How long a service may be down. That allows for a deployment, or a takeover and the minute after it.
 pub(crate) const TOLERATED_DOWNTIME: Duration = Duration::from_secs(5 * 60);
@@ -27,12 +27,12 @@ impl Facts<'_> {
         ) {
             (true, false) => TOLERATED_DOWNTIME,
             // One broken host may crash between the good runs of another.
-            (true, true) | (false, false) => PROVEN,
+            (true, true) | (false, false) => MIN_UPTIME,
             (false, true) => Duration::ZERO,
         };
         service.is_up(self.rows)
             || service
-                .since_good_run()
+                .time_since_good_run()
                 .is_some_and(|gap| gap < longest_gap)
     }
 
@@ -60,26 +60,26 @@ pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 
     Some(match block {
-        Some(block) => blocked(facts, service, block),
-        None => down(facts, service),
+        Some(block) => diagnose_blocked(facts, service, block),
+        None => diagnose_down(facts, service),
     })
 }
 
-fn blocked(facts: Facts<'_>, service: &Service, block: &Holder) -> Diagnosis {
-    let since = facts.time(service.down_since());
+fn diagnose_blocked(facts: Facts<'_>, service: &Service, block: &Holder) -> Diagnosis {
+    let since = facts.format_time(service.down_since());
     let who = &block.claimant;
     let headline = format!(
         "down since {since}, blocked for {}{}",
-        rough(block.held),
-        note(who)
+        format_duration(block.held),
+        note_suffix(who)
     );
-    let step = format!("ask {} whether the service may run", at_host(who));
+    let step = format!("ask {} whether the service may run", user_at_host(who));
 
-    let unblock = facts.suggester.on_key("unblock", facts.key);
-    Diagnosis::new(DiagnosisKind::Blocked, &headline, &step).followed_by("if so", unblock)
+    let unblock = facts.suggester.command_for_key("unblock", facts.key);
+    Diagnosis::new(DiagnosisKind::Blocked, &headline, &step).with_card_command("if so", unblock)
 }
 
-fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
+fn diagnose_down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     // A run that has only just begun says nothing about the cause.
     let is_starting = service.is_running(facts.rows);
     let run = match service.previous_run() {
@@ -87,8 +87,11 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
         _ => service.last_run(),
     };
 
-    let since = facts.time(service.down_since());
-    let mut headline = format!("not up since {since}; {}", describe(facts, service, run));
+    let since = facts.format_time(service.down_since());
+    let mut headline = format!(
+        "not up since {since}; {}",
+        describe_run(facts, service, run)
+    );
     let mut step = if has_exited_at_once(run) {
         format!(
             "check its command on {}: one that exits when its work is done needs --every, and a \
@@ -104,39 +107,42 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
 
     if is_starting {
         headline += &format!("; {} has just started it again", service.last_run().host);
-    } else if let Some(row) = facts.obstacle() {
-        headline += &format!("; the key is {}", obstacle(row));
-        if service.is_stranger(row) {
+    } else if let Some(row) = facts.blocking_row() {
+        headline += &format!("; the key is {}", describe_obstacle(row));
+        if service.is_unreported_holder(row) {
             headline += ", and that run has not registered as a service";
-            step = format!("look at the log of that run, by {}", at_host(&row.claimant));
+            step = format!(
+                "look at the log of that run, by {}",
+                user_at_host(&row.claimant)
+            );
         }
     }
 
-    let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
+    let retire = NextStep::Command(facts.suggester.command_for_key("retire", facts.key));
     let gone = FollowUp::new("removed?", "if the service was removed", retire);
-    Diagnosis::new(DiagnosisKind::Down, &headline, &step).and(gone)
+    Diagnosis::new(DiagnosisKind::Down, &headline, &step).with_follow_up(gone)
 }
 
 /// Returns whether a run exited with 0 by itself, too soon to count.
 fn has_exited_at_once(run: &ServiceRun) -> bool {
     run.end.as_ref().is_some_and(|(ended_at, how)| {
-        how == "exit 0" && ended_at.since(run.started_at) < PROVEN_IF_CLEAN
+        how == "exit 0" && ended_at.since(run.started_at) < MIN_UPTIME_IF_CLEAN
     })
 }
 
-fn describe(facts: Facts<'_>, service: &Service, run: &ServiceRun) -> String {
+fn describe_run(facts: Facts<'_>, service: &Service, run: &ServiceRun) -> String {
     let host = &run.host;
     let Some((ended_at, how)) = &run.end else {
         if service.has_expired(run, facts.rows) {
             return format!("it last ran on {host}, which then died or could not reach the store");
         }
-        let start = facts.time(run.started_at);
+        let start = facts.format_time(run.started_at);
         return format!("{host} started it at {start}, and has not reported an exit");
     };
 
-    let until = facts.time(*ended_at);
+    let until = facts.format_time(*ended_at);
     let lasted = ended_at.since(run.started_at);
-    if lasted < PROVEN {
+    if lasted < MIN_UPTIME {
         format!("it last ran on {host} at {until}, for less than a minute ({how})")
     } else {
         format!("it last ran on {host}, until {until} ({how})")
@@ -158,9 +164,9 @@ pub(super) fn with_advice_on_old_schedule(diagnosis: Diagnosis, facts: Facts<'_>
         "{}; it now runs as a service, but still has its schedule",
         diagnosis.headline
     );
-    let retire = facts.suggester.on_key("retire", facts.key);
+    let retire = facts.suggester.command_for_key("retire", facts.key);
     let restart = NextStep::Sentence("restart the service, which declares it again".to_owned());
-    Diagnosis::of_command(diagnosis.kind, &headline, &retire)
-        .and(FollowUp::new("then", "then", restart))
+    Diagnosis::with_command_step(diagnosis.kind, &headline, &retire)
+        .with_follow_up(FollowUp::new("then", "then", restart))
         .warning_if(diagnosis.is_warning)
 }

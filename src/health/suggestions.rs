@@ -7,8 +7,8 @@ use super::recorded_command;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
 use crate::output::RunLine;
-use crate::output::sentences::{at_host, successor};
-use crate::output::text::rough;
+use crate::output::sentences::{describe_successor, user_at_host};
+use crate::output::text::format_duration;
 
 /// A command that frees a key, and what it will do.
 pub(crate) struct Remedy {
@@ -17,26 +17,26 @@ pub(crate) struct Remedy {
 }
 
 /// Returns the command that ends the first lease or block of a key, if it has one in force.
-pub(crate) fn way_to_free(facts: Facts<'_>) -> Option<Remedy> {
-    facts.rows.iter().find_map(|row| way_to_end(facts, row))
+pub(crate) fn remedy_for_key(facts: Facts<'_>) -> Option<Remedy> {
+    facts.rows.iter().find_map(|row| remedy_for_row(facts, row))
 }
 
 /// Returns the command that ends one lease or block, if that is in force.
-pub(crate) fn way_to_end(facts: Facts<'_>, row: &Holder) -> Option<Remedy> {
+pub(crate) fn remedy_for_row(facts: Facts<'_>, row: &Holder) -> Option<Remedy> {
     match row.state {
-        State::Held => Some(force_release(facts, row)),
+        State::Held => Some(force_release_remedy(facts, row)),
         State::Blocked => Some(Remedy {
-            command: facts.suggester.on_key("unblock", facts.key),
-            effect: successor(facts.key, &[], facts.waiters.first()),
+            command: facts.suggester.command_for_key("unblock", facts.key),
+            effect: describe_successor(facts.key, &[], facts.waiters.first()),
         }),
         State::Expired | State::Revoked | State::Closing | State::Done => None,
     }
 }
 
 /// Returns the command that ends one lease.
-pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
-    let mut command = facts.suggester.on_key("force-release", facts.key);
-    let next = successor(facts.key, facts.rows, facts.waiters.first());
+pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
+    let mut command = facts.suggester.command_for_key("force-release", facts.key);
+    let next = describe_successor(facts.key, facts.rows, facts.waiters.first());
 
     let shared = facts.rows.iter().filter(|row| row.is_shared()).count();
     if shared > 1 {
@@ -74,16 +74,16 @@ fn precautions(facts: Facts<'_>) -> String {
 }
 
 /// Returns the step that runs a job which no host has tried to start.
-pub(super) fn run_untried_job(facts: Facts<'_>) -> Option<FollowUp> {
+pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
     let who = facts.last_runner()?;
-    let command = run_line(facts, who, false)?;
+    let command = rerun_command(facts, who, false)?;
     let effect = format!("as {}; {}", who.user, precautions(facts));
     Some(FollowUp::only_on_card("run it", command).with_effect(&effect))
 }
 
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe
 /// to offer.
-fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
+fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
     // The history does not record `--slots`, and a rerun with the wrong number of slots would lock
     // out all other runs.
     let has_slots = facts.past.has_slots || facts.rows.iter().any(|row| row.slots > 1);
@@ -102,7 +102,7 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
     let schedule = match (facts.schedule, facts.past.due) {
         (Some(state), Some(due)) => {
             // The command would have the stored times, and so make up for another due time.
-            if last.failed() && state.job.kept_other_times_than(due, last.end_time()?) {
+            if last.is_failure() && state.job.kept_other_times_than(due, last.end_time()?) {
                 return None;
             }
             Some((state.job.every(), state.job.records.grace()))
@@ -116,7 +116,7 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
         schedule,
         may_start_twice,
     };
-    facts.suggester.run_line(facts.key, &line)
+    facts.suggester.run_command(facts.key, &line)
 }
 
 /// The advice to run a job again.
@@ -162,39 +162,43 @@ impl<'a> Rerun<'a> {
         headline: &str,
     ) -> Diagnosis {
         // Under `--at-most-once`, a waiting host will not rerun the job, so do not advise waiting.
-        if let Some(host) = facts.host_of_only_run()
+        if let Some(host) = facts.host_of_at_most_once_run()
             && !facts.is_held()
         {
             let step = format!(
                 "check how far the job got on {host}; with --at-most-once, no host runs it again"
             );
-            return with_choices(facts, Diagnosis::new(kind, headline, &step), self.who);
+            return with_at_most_once_choices(
+                facts,
+                Diagnosis::new(kind, headline, &step),
+                self.who,
+            );
         }
         if let Some(step) = step_while_busy(facts) {
             return Diagnosis::new(kind, headline, &step);
         }
 
-        let command = self.who.and_then(|who| run_line(facts, who, false));
+        let command = self.who.and_then(|who| rerun_command(facts, who, false));
         let mut effect = self.circumstances.join(", ");
         if command.is_some() && facts.schedule.is_some() {
             effect += &format!("; {}", precautions(facts));
         }
 
         let mut diagnosis = match (command, facts.schedule) {
-            (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
+            (Some(command), _) => Diagnosis::with_command_step(kind, headline, &command),
             (None, Some(_)) => Diagnosis::new(kind, headline, "run its crontab line by hand"),
             (None, None) => Diagnosis::new(kind, headline, "start the job again"),
         };
 
         if facts.schedule.is_none() {
             // Without a schedule, no later run is sure to clear the problem, so offer `resolve`.
-            diagnosis = diagnosis.and(FollowUp::new(
+            diagnosis = diagnosis.with_follow_up(FollowUp::new(
                 "or",
                 "if it need not run again",
-                NextStep::Command(resolve(facts)),
+                NextStep::Command(resolve_command(facts)),
             ));
         } else if kind.policy().symptom == Symptom::FailedRun {
-            diagnosis = diagnosis.followed_by("dismiss", resolve(facts));
+            diagnosis = diagnosis.with_card_command("dismiss", resolve_command(facts));
         }
 
         if effect.is_empty() {
@@ -205,13 +209,17 @@ impl<'a> Rerun<'a> {
     }
 }
 
-pub(super) fn resolve(facts: Facts<'_>) -> String {
-    facts.suggester.on_key("resolve", facts.key) + " --reason TEXT"
+pub(super) fn resolve_command(facts: Facts<'_>) -> String {
+    facts.suggester.command_for_key("resolve", facts.key) + " --reason TEXT"
 }
 
 /// Adds what a person can do once they know how far a job with `--at-most-once` had got.
-fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, who: Option<&Claimant>) -> Diagnosis {
-    let step = match who.and_then(|who| run_line(facts, who, true)) {
+fn with_at_most_once_choices(
+    facts: Facts<'_>,
+    diagnosis: Diagnosis,
+    who: Option<&Claimant>,
+) -> Diagnosis {
+    let step = match who.and_then(|who| rerun_command(facts, who, true)) {
         Some(command) => NextStep::Command(command),
         None => NextStep::Sentence("run its crontab line with --trigger manual".to_owned()),
     };
@@ -225,26 +233,26 @@ fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, who: Option<&Claimant>) 
     let dismiss = FollowUp::new(
         "dismiss",
         "once the work is done",
-        NextStep::Command(resolve(facts)),
+        NextStep::Command(resolve_command(facts)),
     );
 
-    diagnosis.and(dismiss).and(rerun)
+    diagnosis.with_follow_up(dismiss).with_follow_up(rerun)
 }
 
 /// Returns what to do instead of a new run, if somebody else has the key or is next in line.
 fn step_while_busy(facts: Facts<'_>) -> Option<String> {
-    if let Some(row) = facts.obstacle() {
+    if let Some(row) = facts.blocking_row() {
         let host = &row.claimant.host;
-        let left = rough(row.remaining);
+        let left = format_duration(row.remaining);
         return Some(match (row.state, row.kind) {
             (State::Closing, _) => format!("wait: the key reopens in {left}"),
             (State::Revoked, _) => format!("wait: {host} must stop within {left}"),
             (_, Kind::Run) => format!("wait: {host} is running it now"),
-            _ => format!("ask {}, who holds the key", at_host(&row.claimant)),
+            _ => format!("ask {}, who holds the key", user_at_host(&row.claimant)),
         });
     }
 
     let waiter = facts.waiters.first()?;
-    let next = successor(facts.key, facts.rows, Some(waiter));
+    let next = describe_successor(facts.key, facts.rows, Some(waiter));
     Some(format!("wait: {next}"))
 }

@@ -13,10 +13,10 @@ use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
 /// How long a hook may take, unless it has a limit of its own.
-const LIMIT: Duration = Duration::from_secs(10);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often to check whether a hook has ended.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Debug)]
 pub(crate) struct RunningHook {
@@ -46,7 +46,14 @@ impl RunningHook {
         hidden: &[&str],
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
-        Self::start_with(Stdio::null(), None, LIMIT, command, hidden, variables)
+        Self::start_with(
+            Stdio::null(),
+            None,
+            DEFAULT_TIMEOUT,
+            command,
+            hidden,
+            variables,
+        )
     }
 
     /// Like `start`, but with the given input and time limit, and an optional file for the output.
@@ -81,9 +88,9 @@ impl RunningHook {
 
     /// Waits until the hook has ended, and calls `meanwhile` every few milliseconds.
     pub(crate) fn wait(self, mut meanwhile: impl FnMut()) -> Result<(), HookError> {
-        self.wait_with(|length| {
+        self.wait_with(|interval| {
             meanwhile();
-            clock::pause(length);
+            clock::pause(interval);
             Ok(None)
         })
     }
@@ -95,7 +102,7 @@ impl RunningHook {
     ) -> Result<(), HookError> {
         let mut running = self.poll()?;
         while let Some(hook) = running {
-            if let Some(sig) = pause(POLL)? {
+            if let Some(sig) = pause(POLL_INTERVAL)? {
                 hook.helper.kill()?;
                 return Err(HookError::Interrupted(sig));
             }

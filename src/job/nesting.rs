@@ -12,20 +12,20 @@ use std::fmt;
 use nix::unistd::Pid;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::job::lease_file::{LeaseFacts, LeaseFileLocation, Namespaces, Reading};
+use crate::job::lease_file::{LeaseFacts, LeaseFileLocation, LeaseReading, Namespaces};
 use crate::lock::{Holder, Key, Kind, Owner};
 use crate::system::processes;
 
 /// A lease that an enclosing job holds, or has held.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Outer {
+pub(crate) struct OuterLease {
     pub key: Key,
     pub owner: Owner,
     /// The location of its file; `None` if the environment does not contain it.
     pub place: Option<LeaseFileLocation>,
 }
 
-impl fmt::Display for Outer {
+impl fmt::Display for OuterLease {
     /// Formats the lease as a word of `DBLOCK_HELD`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = utf8_percent_encode(self.key.as_str(), NON_ALPHANUMERIC);
@@ -40,18 +40,18 @@ impl fmt::Display for Outer {
 
 /// Returns the value of `DBLOCK_HELD` for these leases, the outermost first.
 #[must_use]
-pub(crate) fn encode(outers: &[Outer]) -> String {
+pub(crate) fn encode(outers: &[OuterLease]) -> String {
     let words: Vec<String> = outers.iter().map(ToString::to_string).collect();
     words.join(" ")
 }
 
 /// Parses a value of `DBLOCK_HELD`.
 #[must_use]
-pub(crate) fn decode(text: &str) -> Option<Vec<Outer>> {
+pub(crate) fn decode(text: &str) -> Option<Vec<OuterLease>> {
     text.split_ascii_whitespace().map(decode_word).collect()
 }
 
-fn decode_word(word: &str) -> Option<Outer> {
+fn decode_word(word: &str) -> Option<OuterLease> {
     let fields: Vec<_> = word.split(':').collect();
     let place = match fields.get(2..)? {
         [] => None,
@@ -69,13 +69,13 @@ fn decode_word(word: &str) -> Option<Outer> {
 
     let key = Key::new(percent_decode_str(fields[0]).decode_utf8().ok()?).ok()?;
     let owner = fields[1].parse().ok()?;
-    Some(Outer { key, owner, place })
+    Some(OuterLease { key, owner, place })
 }
 
 /// An outer lease of the requested key, which may still be held.
 #[derive(Debug)]
 pub(crate) struct Candidate {
-    pub outer: Outer,
+    pub outer: OuterLease,
     /// The record in its file, or why the file proves nothing.
     pub proof: Result<LeaseFacts, String>,
 }
@@ -83,19 +83,19 @@ pub(crate) struct Candidate {
 /// Returns the leases of the key that may still be held, the innermost first. Those
 /// whose files say that they are over are left out.
 #[must_use]
-pub(crate) fn candidates(outers: &[Outer], key: &Key) -> Vec<Candidate> {
+pub(crate) fn candidates_for_key(outers: &[OuterLease], key: &Key) -> Vec<Candidate> {
     let mut candidates = Vec::new();
     for outer in outers.iter().rev().filter(|outer| outer.key == *key) {
         let proof = match &outer.place {
             None => Err("the environment does not contain the path of its lease file".to_owned()),
             Some(place) => match place.read(&outer.owner) {
-                Reading::Not(_) => continue,
-                Reading::Unreadable(why) => Err(format!("cannot read its lease file: {why}")),
-                Reading::Held(..) if !processes::is_below(place.pid) => {
+                LeaseReading::Not(_) => continue,
+                LeaseReading::Unreadable(why) => Err(format!("cannot read its lease file: {why}")),
+                LeaseReading::Held(..) if !processes::is_below(place.pid) => {
                     let why = "this process is not a descendant of the dblock that holds it";
                     Err(why.to_owned())
                 }
-                Reading::Held(record, _) => Ok(record),
+                LeaseReading::Held(record, _) => Ok(record),
             },
         };
         candidates.push(Candidate {
@@ -110,7 +110,7 @@ pub(crate) fn candidates(outers: &[Outer], key: &Key) -> Vec<Candidate> {
 /// candidate does not match if its lease is in another store, and so has no row here, or if it
 /// holds a slot other than the requested one.
 #[must_use]
-pub(crate) fn surrounding<'a, 'b>(
+pub(crate) fn find_enclosing_holder<'a, 'b>(
     candidates: &'a [Candidate],
     slot: Option<u16>,
     rows: &'b [Holder],
@@ -131,8 +131,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn outer(key: &str, place: bool) -> Outer {
-        Outer {
+    fn outer(key: &str, place: bool) -> OuterLease {
+        OuterLease {
             key: Key::new(key).expect("a key"),
             owner: Owner::generate(),
             place: place.then_some(LeaseFileLocation {
@@ -167,7 +167,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_key_survives_a_round_trip(keys in proptest::collection::vec("[^\\p{C}\\s]{1,20}( [:%, ]{1,3}x)?", 0..5)) {
-            let outers: Vec<Outer> = keys.iter().enumerate().map(|(n, key)| outer(key, n % 2 == 0)).collect();
+            let outers: Vec<OuterLease> = keys.iter().enumerate().map(|(n, key)| outer(key, n % 2 == 0)).collect();
             prop_assert_eq!(decode(&encode(&outers)), Some(outers));
         }
     }

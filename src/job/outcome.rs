@@ -86,9 +86,9 @@ impl Outcome {
 
 /// The exit statuses that count as a success besides 0.
 #[derive(Clone, Copy, Debug, Default, Hash)]
-pub(crate) struct Accepted([u128; 2]);
+pub(crate) struct AcceptedStatuses([u128; 2]);
 
-impl Accepted {
+impl AcceptedStatuses {
     pub(crate) fn new(statuses: &[u8]) -> Self {
         let mut bits = [0; 2];
         for status in statuses {

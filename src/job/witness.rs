@@ -26,13 +26,13 @@ use crate::system::fork::{self, Channel};
 use crate::system::processes::Entry;
 
 /// The terminal's stop signals and interrupt signals.
-const STOPS: [Signal; 3] = [Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU];
-const INTERRUPTS: [Signal; 2] = [Signal::SIGINT, Signal::SIGQUIT];
+const STOP_SIGNALS: [Signal; 3] = [Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU];
+const INTERRUPT_SIGNALS: [Signal; 2] = [Signal::SIGINT, Signal::SIGQUIT];
 
 /// The interval and number of polls for a reply. The witness is otherwise idle, so these matter
 /// only on an overloaded machine.
-const CHECK_AGAIN: Duration = Duration::from_millis(10);
-const CHECKS: u32 = 60;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const POLLS_MAX: u32 = 60;
 
 /// The guard's end of the witness.
 #[derive(Debug)]
@@ -54,39 +54,42 @@ impl Witness {
 
     /// Returns a function that moves the witness into the caller's process group. The job calls
     /// it before exec, so that no signal is missed.
-    pub(super) fn invitation(&self) -> impl Fn() + use<> {
+    pub(super) fn group_joiner(&self) -> impl Fn() + use<> {
         let channel = Arc::clone(&self.channel);
-        move || drop(exchange(&channel, Some(getpid()), || false))
+        move || drop(request_signals(&channel, Some(getpid()), || false))
     }
 
     /// Returns the signal that stopped the job's whole group since the last call, if
     /// it came from the terminal, or from the job itself in the terminal's place.
     /// Editors use SIGSTOP for that, which nobody can catch.
-    pub(super) fn stop(&mut self) -> Option<i32> {
-        if !self.update() {
+    pub(super) fn take_stop_signal(&mut self) -> Option<i32> {
+        if !self.fetch_signals() {
             return Some(libc::SIGSTOP);
         }
-        let stops = STOPS.map(|stop| self.seen.take(&(stop as i32)));
+        let stops = STOP_SIGNALS.map(|stop| self.seen.take(&(stop as i32)));
         stops.into_iter().flatten().next()
     }
 
     /// Returns whether the keyboard has ever sent the job this signal.
     pub(super) fn has_interrupted(&mut self, number: i32) -> bool {
-        if !INTERRUPTS.iter().any(|signal| *signal as i32 == number) {
+        if !INTERRUPT_SIGNALS
+            .iter()
+            .any(|signal| *signal as i32 == number)
+        {
             return false;
         }
 
         // A stopped witness could not answer. `update` has continued it, so ask again.
-        if !self.update() {
-            self.update();
+        if !self.fetch_signals() {
+            self.fetch_signals();
         }
         self.seen.contains(&number)
     }
 
     /// Fetches the new signals. Returns false if the witness was stopped with its group.
-    fn update(&mut self) -> bool {
+    fn fetch_signals(&mut self) -> bool {
         let stopped = || Entry::of(self.pid).is_some_and(|witness| witness.is_stopped());
-        if let Some(seen) = exchange(&self.channel, None, stopped) {
+        if let Some(seen) = request_signals(&self.channel, None, stopped) {
             self.seen.extend(seen);
         } else if stopped() {
             // The witness must receive the next signals. SIGCONT must not be sent to
@@ -109,7 +112,11 @@ impl Drop for Witness {
 
 /// Sends the witness its group, if that is new, and returns the signals since the
 /// last call, or `None` if no answer can be expected.
-fn exchange(channel: &Channel, group: Option<Pid>, give_up: impl Fn() -> bool) -> Option<Vec<i32>> {
+fn request_signals(
+    channel: &Channel,
+    group: Option<Pid>,
+    give_up: impl Fn() -> bool,
+) -> Option<Vec<i32>> {
     // Late replies to earlier requests.
     let mut seen = Vec::new();
     while let Ok(Some(reply)) = channel.receive::<Vec<i32>>() {
@@ -120,8 +127,8 @@ fn exchange(channel: &Channel, group: Option<Pid>, give_up: impl Fn() -> bool) -
         return None;
     }
 
-    for _ in 0..CHECKS {
-        if clock::await_readable(&[channel.as_fd()], CHECK_AGAIN).ok()? {
+    for _ in 0..POLLS_MAX {
+        if clock::await_readable(&[channel.as_fd()], POLL_INTERVAL).ok()? {
             let reply: Vec<i32> = channel.receive().ok()??;
             seen.extend(reply);
             return Some(seen);
@@ -139,7 +146,7 @@ fn listen(channel: &Channel) -> io::Result<()> {
     // until the last copy is closed.
     close_all_but(channel.as_fd().as_raw_fd());
 
-    let mask = STOPS.into_iter().chain(INTERRUPTS).collect();
+    let mask = STOP_SIGNALS.into_iter().chain(INTERRUPT_SIGNALS).collect();
     let signals = SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK)?;
     let mut seen = BTreeSet::new();
     loop {
@@ -170,7 +177,9 @@ fn is_from_terminal(info: &siginfo) -> bool {
     match info.ssi_code {
         libc::SI_KERNEL => true,
         libc::SI_USER => {
-            STOPS.iter().any(|stop| *stop as u32 == info.ssi_signo)
+            STOP_SIGNALS
+                .iter()
+                .any(|stop| *stop as u32 == info.ssi_signo)
                 && sender != 0
                 && getpgid(Some(Pid::from_raw(sender))) == Ok(getpgrp())
         }

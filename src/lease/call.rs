@@ -100,7 +100,7 @@ pub(crate) struct Answer {
 
 impl Call {
     /// Makes the call.
-    pub(crate) fn make(self, store: &mut dyn Store) -> Reply {
+    pub(crate) fn execute(self, store: &mut dyn Store) -> Reply {
         match self {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
@@ -112,22 +112,22 @@ impl Call {
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
             Self::Peek(grant, deadline) => Reply::Peeked {
-                seems_lost: seems_lost(store, &grant, deadline),
+                seems_lost: peek_for_loss(store, &grant, deadline),
             },
             Self::Release(grant, End::Dropped, entry) => {
                 Reply::Released(release(store, &grant, End::Dropped, entry.as_deref()))
             }
             Self::Release(grant, end, entry) => {
                 let answer = release(store, &grant, end, entry.as_deref());
-                confirm_end(store, answer)
+                confirm_end_on_replicas(store, answer)
             }
             Self::FinishScheduled(start, end, entry, context) => {
                 let answer = finish_scheduled(store, &start, end, &entry, &context);
-                confirm_end(store, answer)
+                confirm_end_on_replicas(store, answer)
             }
             Self::FinishOnce(entry) => {
                 let answer = finish_once(store, &entry);
-                confirm_end(store, answer)
+                confirm_end_on_replicas(store, answer)
             }
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
             Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),
@@ -147,7 +147,7 @@ impl Call {
 
 /// Peeks at a lease's row, and returns whether it is revoked or gone. Returns `false` if the row
 /// could not be read.
-fn seems_lost(store: &mut dyn Store, grant: &Grant, deadline: Tick) -> bool {
+fn peek_for_loss(store: &mut dyn Store, grant: &Grant, deadline: Tick) -> bool {
     let Some(rows) = store.peek(&grant.key, deadline) else {
         return false;
     };
@@ -184,7 +184,7 @@ fn check_mark_before_run(store: &mut dyn Store, check: &MarkCheck) -> Result<Opt
 
 /// Has the replicas confirm what the end of a run has recorded. That comes after the release, so a
 /// primary whose replica is merely away is left with no lease that would look like a dead host's.
-fn confirm_end(store: &mut dyn Store, answer: Result<Released>) -> Reply {
+fn confirm_end_on_replicas(store: &mut dyn Store, answer: Result<Released>) -> Reply {
     match answer {
         Ok(released) => match store.await_replicas() {
             Ok(()) => Reply::Released(Ok(released)),
@@ -209,7 +209,7 @@ fn finish_scheduled(
     entry: &Entry,
     context: &RunContext,
 ) -> Result<Released> {
-    let note = |rows: &mut Rows, now| schedule::note_run(rows, entry, start, now);
+    let note = |rows: &mut Rows, now| schedule::record_run_end(rows, entry, start, now);
     if store.release_with_records(entry, end, Some(context), &note)? {
         return Ok(Released::Released);
     }
@@ -241,7 +241,7 @@ fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
 
     let note = |rows: &mut Rows, now| {
         check.apply(rows, now);
-        schedule::note_unscheduled(rows, entry, now);
+        schedule::record_unscheduled_run_end(rows, entry, now);
     };
     if store.release_with_records(entry, end, None, &note)? {
         return Ok(Released::Released);

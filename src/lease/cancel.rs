@@ -8,7 +8,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::EventFd;
 
 use crate::lease::acquire::Acquisition;
-use crate::lease::events::{Incoming, waker};
+use crate::lease::events::{Incoming, new_waker};
 use crate::lease::obtain::AcquireObserver;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -42,7 +42,7 @@ impl CancelHandle {
     ///
     /// Returns an error if the system is out of file descriptors.
     pub fn new() -> io::Result<Self> {
-        Ok(Self(Arc::new(waker()?)))
+        Ok(Self(Arc::new(new_waker()?)))
     }
 
     /// Cancels all current and future waits that use this handle. They return within about a
@@ -73,7 +73,7 @@ impl AcquireObserver for Option<&CancelHandle> {
         self.map(AsFd::as_fd)
     }
 
-    fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
+    fn cancelling_signal(&mut self, incoming: &Incoming) -> Option<Sig> {
         if !matches!(incoming, Incoming::Readable) {
             return None;
         }
@@ -82,7 +82,7 @@ impl AcquireObserver for Option<&CancelHandle> {
         Some(Sig::Term)
     }
 
-    fn show(&mut self, _: &Acquisition) -> Option<Tick> {
+    fn show_progress(&mut self, _: &Acquisition) -> Option<Tick> {
         None
     }
 }

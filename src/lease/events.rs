@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
-pub(crate) use super::store_thread::Connect;
+pub(crate) use super::store_thread::ConnectMode;
 use super::store_thread::StoreThread;
 use crate::lease::call::{Answer, Call, Reply};
 use crate::lock::{Key, Owner};
@@ -53,7 +53,7 @@ impl Incoming {
 }
 
 /// Creates a non-blocking eventfd for wake-ups.
-pub(crate) fn waker() -> io::Result<EventFd> {
+pub(crate) fn new_waker() -> io::Result<EventFd> {
     let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
     Ok(EventFd::from_flags(flags)?)
 }
@@ -75,12 +75,15 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 impl Events {
     /// Starts the thread that talks to `store`.
     pub(crate) fn new(store: Box<dyn Store>) -> io::Result<Self> {
-        Self::connecting(store, Connect::AtOnce)
+        Self::with_connect_mode(store, ConnectMode::AtOnce)
     }
 
-    pub(crate) fn connecting(store: Box<dyn Store>, connects: Connect) -> io::Result<Self> {
+    pub(crate) fn with_connect_mode(
+        store: Box<dyn Store>,
+        connects: ConnectMode,
+    ) -> io::Result<Self> {
         let (sender, answers) = mpsc::channel();
-        let waker = Arc::new(waker()?);
+        let waker = Arc::new(new_waker()?);
         let timer = Timer::new()?;
         let thread = StoreThread::start(store, connects, sender, Arc::clone(&waker))?;
         Ok(Self {
@@ -99,16 +102,16 @@ impl Events {
 
     /// Queues a call for the store thread. The response arrives as [`Incoming::Answer`]. If the
     /// thread has died, it has already sent [`Reply::Gone`].
-    pub(crate) fn ask(&self, call: Call) {
+    pub(crate) fn send_call(&self, call: Call) {
         if let Some(store) = &self.store {
-            store.ask(call);
+            store.send_call(call);
         }
     }
 
     /// Removes whatever these attempts or waiters have left in the store.
-    pub(crate) fn forget(&self, key: &Key, owners: Vec<Owner>) {
+    pub(crate) fn remove_stray_rows(&self, key: &Key, owners: Vec<Owner>) {
         if !owners.is_empty() {
-            self.ask(Call::Forget(key.clone(), owners));
+            self.send_call(Call::Forget(key.clone(), owners));
         }
     }
 
@@ -121,17 +124,17 @@ impl Events {
 
     /// Ends the use of the store before the process exits, and waits briefly if its thread has
     /// work left. Signals keep arriving.
-    pub(crate) fn dismiss_store(&mut self) {
+    pub(crate) fn close_store(&mut self) {
         if self.store.as_ref().is_some_and(StoreThread::is_done) {
             self.store = None;
         } else {
-            self.dismiss_store_within(DISCONNECT_TIMEOUT);
+            self.close_store_within(DISCONNECT_TIMEOUT);
         }
     }
 
     /// Closes the store, and waits up to `limit` for its thread. Returns the events received
     /// meanwhile.
-    pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
+    pub(crate) fn close_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
         if self.store.take().is_none() {
             return Vec::new();
         }

@@ -6,7 +6,7 @@ use std::os::fd::BorrowedFd;
 use std::time::Duration;
 
 use crate::lease::acquire::{
-    AcquireEvent, AcquireRng, Acquisition, Granted, Refusal, Step, Wanted,
+    AcquireEvent, AcquireParams, AcquireRng, Acquisition, Granted, Refusal, Step,
 };
 use crate::lease::events::{Events, Incoming};
 use crate::lease::turns::Turns;
@@ -30,10 +30,10 @@ pub(crate) trait AcquireObserver {
     }
 
     /// Receives each event. Returning a signal ends the attempt.
-    fn ends(&mut self, incoming: &Incoming) -> Option<Sig>;
+    fn cancelling_signal(&mut self, incoming: &Incoming) -> Option<Sig>;
 
     /// Receives the state of the attempt, and returns the latest time for the next call.
-    fn show(&mut self, machine: &Acquisition) -> Option<Tick>;
+    fn show_progress(&mut self, machine: &Acquisition) -> Option<Tick>;
 
     /// Receives the error and the length of an outage before each retry. No call is in flight then,
     /// so the observer may wait for events itself. Returning a signal ends the attempt.
@@ -44,7 +44,7 @@ pub(crate) trait AcquireObserver {
 
 /// Calls the store until it grants the lock or the attempt ends. Prints nothing.
 pub(crate) fn obtain_from_store(
-    wanted: Wanted,
+    wanted: AcquireParams,
     events: &mut Events,
     observer: &mut impl AcquireObserver,
 ) -> io::Result<Result<Granted, Refusal>> {
@@ -62,7 +62,7 @@ pub(crate) struct Obtained {
 /// Like [`obtain_from_store`]. With `turns`, a scheduled start waits for its turn before each series
 /// of calls, and still has the last turn on return.
 pub(crate) fn obtain_in_turns(
-    wanted: Wanted,
+    wanted: AcquireParams,
     mut turns: Option<&mut Turns>,
     events: &mut Events,
     observer: &mut impl AcquireObserver,
@@ -74,7 +74,9 @@ pub(crate) fn obtain_in_turns(
     };
     if let Some(start) = &wanted.scheduled_start
         && let Some(turns) = &mut turns
-        && let Some(sig) = turns.take(start, events, |incoming| observer.ends(incoming))?
+        && let Some(sig) = turns.take(start, events, |incoming| {
+            observer.cancelling_signal(incoming)
+        })?
     {
         return Ok(Obtained {
             answer: Err(Refusal::Interrupted(sig)),
@@ -100,9 +102,9 @@ pub(crate) fn obtain_in_turns(
             Some(turns) => turns.end_if_idle(machine.is_pausing()),
             None => None,
         };
-        let show_at = observer.show(&machine);
-        if let Some((error, length)) = machine.outage(clock::now())
-            && let Some(sig) = observer.on_outage(error, length, events)
+        let show_at = observer.show_progress(&machine);
+        if let Some((error, duration)) = machine.current_outage(clock::now())
+            && let Some(sig) = observer.on_outage(error, duration, events)
         {
             steps = machine.handle_all(vec![AcquireEvent::Signal(sig)], clock::now());
             continue;
@@ -115,13 +117,15 @@ pub(crate) fn obtain_in_turns(
         update_wake_socket(&mut wake_socket, &machine);
         let incoming = events.wait_or_wake(until, observer.waker(), wake_socket.as_ref())?;
         if wake_socket.as_ref().is_some_and(WakeSocket::was_woken) {
-            machine.move_up(clock::now());
+            machine.wake_in_queue(clock::now());
         }
 
         let mut batch = to_acquire_events(incoming, observer);
         if let Some(turns) = &mut turns
             && let Some(start) = machine.needs_turn_before(&batch, clock::now())
-            && let Some(sig) = turns.take(start, events, |incoming| observer.ends(incoming))?
+            && let Some(sig) = turns.take(start, events, |incoming| {
+                observer.cancelling_signal(incoming)
+            })?
         {
             batch = vec![AcquireEvent::Signal(sig)];
         }
@@ -148,14 +152,14 @@ fn carry_out(
                 if let Some(turns) = &mut turns {
                     turns.note_call(&call);
                 }
-                events.ask(call);
+                events.send_call(call);
             }
             Step::Cancel => events.cancel_call(),
             Step::Wait => {}
             Step::Granted(mut granted) => {
                 if let Some(waiter) = granted.waiter.take() {
                     // The work under the lock does not wait for this call.
-                    events.forget(key, vec![waiter]);
+                    events.remove_stray_rows(key, vec![waiter]);
                 }
                 return Some(Ok(granted));
             }
@@ -185,7 +189,7 @@ fn to_acquire_events(
 ) -> Vec<AcquireEvent> {
     let mut batch = Vec::new();
     for incoming in happened {
-        if let Some(sig) = observer.ends(&incoming) {
+        if let Some(sig) = observer.cancelling_signal(&incoming) {
             batch.push(AcquireEvent::Signal(sig));
             continue;
         }

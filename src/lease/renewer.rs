@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use super::call::{Call, Reply};
 use super::hold::{HeldLease, Loss, Renewal, StoreRequest};
-use crate::lock::{Claimant, Ending, Entry, Grant, Kind, Owner, Ttl, fit};
+use crate::lock::{Claimant, Ending, Entry, Grant, Kind, Owner, Ttl, fit_to_column};
 use crate::system::clock::Tick;
 
 /// What the history says about a lease, apart from its end.
 #[derive(Debug)]
-pub(crate) struct Tenure {
+pub(crate) struct HistoryFacts {
     pub claimant: Claimant,
     pub granted_at: Tick,
     pub waited: Duration,
@@ -25,14 +25,14 @@ pub(crate) struct Renewer {
     grant: Grant,
     ttl: Ttl,
     /// `None` keeps the lease out of the history.
-    tenure: Option<Tenure>,
+    tenure: Option<HistoryFacts>,
     /// Earlier attempts of unknown outcome, which a server may yet carry out.
     former: Vec<Owner>,
     renewals: u64,
 }
 
 impl Renewer {
-    pub(crate) fn new(grant: Grant, ttl: Ttl, tenure: Option<Tenure>) -> Self {
+    pub(crate) fn new(grant: Grant, ttl: Ttl, tenure: Option<HistoryFacts>) -> Self {
         Self {
             grant,
             ttl,
@@ -64,11 +64,11 @@ impl Renewer {
                         let former = std::mem::take(&mut self.former);
                         calls.push(Call::Forget(grant.key.clone(), former));
                     }
-                    calls.push(Call::Release(grant, end, self.entry(lease, now)));
+                    calls.push(Call::Release(grant, end, self.history_entry(lease, now)));
                 }
                 StoreRequest::ForgetRefusals => calls.push(Call::ForgetRefusals),
                 StoreRequest::Record => {
-                    if let Some(call) = self.record_end(lease, now) {
+                    if let Some(call) = self.record_end_call(lease, now) {
                         calls.push(call);
                     }
                 }
@@ -78,24 +78,24 @@ impl Renewer {
     }
 
     /// Returns the call that records the end of the lease in the history, and leaves its row alone.
-    pub(crate) fn record_end(&self, lease: &mut HeldLease, now: Tick) -> Option<Call> {
-        self.entry(lease, now).map(Call::Record)
+    pub(crate) fn record_end_call(&self, lease: &mut HeldLease, now: Tick) -> Option<Call> {
+        self.history_entry(lease, now).map(Call::Record)
     }
 
     /// Handles the reply to a call that was sent at `sent`.
-    pub(crate) fn answer(&mut self, lease: &mut HeldLease, sent: Tick, reply: Reply, now: Tick) {
-        if let Some(Renewal::Renewed { .. }) = lease.answer(sent, reply, now) {
+    pub(crate) fn on_reply(&mut self, lease: &mut HeldLease, sent: Tick, reply: Reply, now: Tick) {
+        if let Some(Renewal::Renewed { .. }) = lease.on_reply(sent, reply, now) {
             self.renewals += 1;
         }
     }
 
-    fn entry(&self, lease: &mut HeldLease, now: Tick) -> Option<Box<Entry>> {
+    fn history_entry(&self, lease: &mut HeldLease, now: Tick) -> Option<Box<Entry>> {
         let tenure = self.tenure.as_ref()?;
         let loss = lease.check_for_loss(now);
         let ending = loss.map_or(Ending::Released, ending_after);
         let claimant = tenure.claimant.clone();
         Some(Box::new(Entry {
-            reason: loss.map(|loss| fit(&loss.to_string())),
+            reason: loss.map(|loss| fit_to_column(&loss.to_string())),
             waited: Some(tenure.waited),
             held: now - tenure.granted_at,
             renewals: self.renewals,

@@ -17,7 +17,7 @@ const REST_AFTER: Duration = Duration::from_millis(30);
 
 /// When a store first connects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Connect {
+pub(crate) enum ConnectMode {
     AtOnce,
     WithFirstCall,
 }
@@ -36,7 +36,7 @@ impl StoreThread {
     /// Starts the thread, which writes to `waker` after each answer.
     pub(super) fn start(
         mut store: Box<dyn Store>,
-        connects: Connect,
+        connects: ConnectMode,
         sender: mpsc::Sender<Answer>,
         waker: Arc<EventFd>,
     ) -> io::Result<Self> {
@@ -51,10 +51,10 @@ impl StoreThread {
 
         thread::Builder::new().name("store".into()).spawn(move || {
             let answers = AnswerSender { sender, waker };
-            if connects == Connect::AtOnce {
+            if connects == ConnectMode::AtOnce {
                 store.prepare();
             }
-            work(store, &receiver, &pending, &answers);
+            serve_calls(store, &receiver, &pending, &answers);
         })?;
         Ok(handle)
     }
@@ -75,13 +75,13 @@ impl StoreThread {
     }
 
     /// Queues a call. If the thread is gone, it has sent [`Reply::Gone`].
-    pub(super) fn ask(&self, call: Call) {
+    pub(super) fn send_call(&self, call: Call) {
         self.pending.fetch_add(1, SeqCst);
         self.calls.send(call).ok();
     }
 }
 
-fn work(
+fn serve_calls(
     mut store: Box<dyn Store>,
     calls: &mpsc::Receiver<Call>,
     pending: &AtomicUsize,
@@ -89,7 +89,7 @@ fn work(
 ) {
     while let Some(call) = next_call(&mut *store, calls) {
         let sent = clock::now();
-        let reply = call.make(&mut *store);
+        let reply = call.execute(&mut *store);
         pending.fetch_sub(1, SeqCst);
 
         answers.send(Answer {
@@ -166,10 +166,10 @@ mod tests {
         let (answer_sender, answers) = mpsc::channel();
         let store = Box::new(MemoryStore(SlowServer(arrival_sender)));
         let waker = Arc::new(EventFd::new().expect("a descriptor"));
-        let thread = StoreThread::start(store, Connect::WithFirstCall, answer_sender, waker)
+        let thread = StoreThread::start(store, ConnectMode::WithFirstCall, answer_sender, waker)
             .expect("a thread");
 
-        thread.ask(Call::Look(Key::new("k").expect("a key")));
+        thread.send_call(Call::Look(Key::new("k").expect("a key")));
         drop(thread);
 
         let answer = answers.recv().expect("an answer");

@@ -48,8 +48,8 @@ impl GraceError {
     }
 }
 
-fn show(length: &Duration) -> humantime::FormattedDuration {
-    humantime::format_duration(*length)
+fn show(duration: &Duration) -> humantime::FormattedDuration {
+    humantime::format_duration(*duration)
 }
 
 impl Timeline {
@@ -73,7 +73,7 @@ impl Timeline {
     /// Returns an error if grace and margin together take more than half of the TTL: there would
     /// be no time to renew.
     pub(crate) fn new(ttl: Ttl, kill_after: Option<Duration>) -> Result<Self, GraceError> {
-        let Self { ttl, grace, margin } = Self::usual(ttl);
+        let Self { ttl, grace, margin } = Self::with_default_grace(ttl);
         let grace = kill_after.unwrap_or(grace);
 
         let most = ttl / 2 - margin;
@@ -90,11 +90,11 @@ impl Timeline {
 
     /// Like [`Timeline::new`], but falls back to the default if `kill_after` does not fit. The
     /// longest grace period that fits would leave hardly any time to survive an outage.
-    pub(crate) fn fitting(ttl: Ttl, kill_after: Option<Duration>) -> Self {
-        Self::new(ttl, kill_after).unwrap_or_else(|_| Self::usual(ttl))
+    pub(crate) fn new_or_default(ttl: Ttl, kill_after: Option<Duration>) -> Self {
+        Self::new(ttl, kill_after).unwrap_or_else(|_| Self::with_default_grace(ttl))
     }
 
-    fn usual(ttl: Ttl) -> Self {
+    fn with_default_grace(ttl: Ttl) -> Self {
         let ttl = ttl.get();
         Self {
             ttl,
@@ -134,7 +134,7 @@ impl Timeline {
     /// Returns when a peek times out, so that the store is free for the renewal.
     pub(crate) fn peek_deadline(&self, renew_at: Tick, now: Tick) -> Tick {
         let until_renewal = renew_at - now;
-        now + self.call_limit().min(until_renewal * 3 / 4)
+        now + self.call_timeout().min(until_renewal * 3 / 4)
     }
 
     /// Returns the pause between attempts to renew after one has failed:
@@ -167,7 +167,7 @@ impl Timeline {
 
     /// Returns the timeout of a store call while a lease is held: below a third of the TTL, so
     /// that a hanging call leaves time for another one, and at most 10 s.
-    pub(crate) fn call_limit(&self) -> Duration {
+    pub(crate) fn call_timeout(&self) -> Duration {
         (self.ttl * 3 / 10).min(Duration::from_secs(10))
     }
 }
@@ -194,13 +194,13 @@ mod tests {
 
     #[test]
     fn the_default_grace_period_is_at_most_ten_seconds() {
-        let line = Timeline::usual(ttl(Duration::from_secs(3600)));
+        let line = Timeline::with_default_grace(ttl(Duration::from_secs(3600)));
         assert_eq!(line.grace(), Duration::from_secs(10));
     }
 
     #[test]
     fn leases_that_began_together_are_renewed_apart() {
-        let line = Timeline::usual(ttl(Duration::from_secs(30)));
+        let line = Timeline::with_default_grace(ttl(Duration::from_secs(30)));
         let sent = Tick::from_boot(Duration::from_micros(100_000_500));
         assert_eq!(line.renew_at(sent) - sent, Duration::from_millis(9500));
     }
@@ -240,7 +240,7 @@ mod tests {
             prop_assert!(line.term_at(sent) <= line.kill_at(sent));
             prop_assert!(line.kill_at(sent) + Timeline::MARGIN_MIN <= line.expires_at(sent));
             prop_assert_eq!(line.kill_at(sent) - line.term_at(sent), line.grace());
-            prop_assert!(line.call_limit() < ttl.get() / 3);
+            prop_assert!(line.call_timeout() < ttl.get() / 3);
             prop_assert!(line.may_start(sent, sent));
             prop_assert!(!line.may_start(sent, sent + ttl.get() / 2));
         }

@@ -22,10 +22,10 @@ use crate::system::turnstile::Turnstile;
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// How often a waiter polls the turnstile's places that it does not watch.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How long a turn covers a call that may log in, and then sleep in the key's queue.
-const LOGIN: Duration = Duration::from_secs(1);
+const LOGIN_TIME: Duration = Duration::from_secs(1);
 
 /// Processes share a turnstile if they use the same server or file.
 pub(crate) fn turnstile_name(store: &dyn Endpoint) -> String {
@@ -46,7 +46,10 @@ pub(crate) struct Turns {
 }
 
 impl Turns {
-    pub(crate) fn at(store: &dyn Endpoint, password_command: Option<PasswordCommand>) -> Self {
+    pub(crate) fn for_store(
+        store: &dyn Endpoint,
+        password_command: Option<PasswordCommand>,
+    ) -> Self {
         Self {
             turnstile: Turnstile::new(&turnstile_name(store)),
             started: clock::now(),
@@ -76,7 +79,7 @@ impl Turns {
             if !command.take_was_needed() && !is_first_turn {
                 return Ok(None);
             }
-            if let Some(sig) = fetch(command, events, &mut ends)? {
+            if let Some(sig) = fetch_password(command, events, &mut ends)? {
                 return Ok(Some(sig));
             }
         }
@@ -84,12 +87,12 @@ impl Turns {
         // The wait for a turn and the other hosts' head start must together leave time for the
         // calls.
         let slack = start
-            .slack()
+            .max_postponement()
             .saturating_sub(start.head_start_of_others() / 2);
         let give_up = clock::now() + WAIT_MAX.min(slack);
 
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {
-            let until = give_up.min(clock::now() + LOOK_AGAIN);
+            let until = give_up.min(clock::now() + POLL_INTERVAL);
             let happened = events.wait(Some(until), self.turnstile.waker())?;
             if let Some(sig) = happened.iter().find_map(&mut ends) {
                 return Ok(Some(sig));
@@ -102,7 +105,7 @@ impl Turns {
     pub(super) fn note_call(&mut self, call: &Call) {
         self.ends_at = match call {
             Call::Wait(..) if self.has_called => Some(clock::now()),
-            Call::Wait(..) => Some(clock::now() + LOGIN),
+            Call::Wait(..) => Some(clock::now() + LOGIN_TIME),
             _ => None,
         };
         self.has_called = true;
@@ -135,7 +138,7 @@ impl Drop for Turns {
 }
 
 /// Runs the command on a thread, and waits for it. Returns a signal if `ends` finds one meanwhile.
-fn fetch(
+fn fetch_password(
     command: &PasswordCommand,
     events: &mut Events,
     mut ends: impl FnMut(&Incoming) -> Option<Sig>,
@@ -146,7 +149,7 @@ fn fetch(
     thread::Builder::new()
         .name("password".into())
         .spawn(move || {
-            command.fetch();
+            command.prefetch();
             drop(running);
         })
         .ok();
@@ -156,7 +159,10 @@ fn fetch(
         if let Some(sig) = happened.iter().find_map(&mut ends) {
             return Ok(Some(sig));
         }
-        if happened.iter().any(|it| matches!(it, Incoming::Readable)) {
+        if happened
+            .iter()
+            .any(|incoming| matches!(incoming, Incoming::Readable))
+        {
             return Ok(None);
         }
     }

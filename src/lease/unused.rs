@@ -12,7 +12,7 @@ use crate::system::clock;
 const RELEASE_RETRY: Duration = Duration::from_millis(50);
 
 /// Releases an unused lease within `limit`, and returns whether that succeeded.
-pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Duration) -> bool {
+pub(crate) fn release_unused(grant: &Grant, events: &mut Events, limit: Duration) -> bool {
     let deadline = clock::now() + limit;
     // `None` while a release is in flight.
     let mut ask_at = Some(clock::now());
@@ -20,7 +20,7 @@ pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Durati
     while clock::now() < deadline {
         if ask_at.is_some_and(|moment| clock::now() >= moment) {
             ask_at = None;
-            events.ask(Call::Release(grant.clone(), End::Dropped, None));
+            events.send_call(Call::Release(grant.clone(), End::Dropped, None));
         }
 
         let Ok(happened) = events.wait(Some(ask_at.unwrap_or(deadline)), None) else {

@@ -61,7 +61,7 @@ mod tests {
 
         for demand in slots.chain([Demand::AnySlot, Demand::Shared]) {
             let id = Owner::generate()
-                .inside(std::slice::from_ref(&outer))
+                .with_enclosing_leases(std::slice::from_ref(&outer))
                 .with_demand(demand);
 
             assert_eq!(id.demand(), Some(demand));

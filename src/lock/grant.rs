@@ -16,16 +16,16 @@ use crate::lock::{Demand, Key, SHARED_SLOTS, TimeLimit};
 pub struct Owner(String);
 
 /// How many leading bytes of an enclosing lease's owner id are copied into a nested waiter's id.
-const LINK: usize = 3;
+const LINK_BYTES: usize = 3;
 
 /// The byte of an owner id that holds the run's [`TimeLimit`], and the version that began to use it.
-const TIME_LIMIT: usize = 12;
-const HAS_TIME_LIMIT: [u8; 3] = [0, 2, 3];
+const TIME_LIMIT_INDEX: usize = 12;
+const TIME_LIMIT_SINCE_VERSION: [u8; 3] = [0, 2, 3];
 
 /// The value of that byte in a waiter's id whose two bytes before it end with a [`Demand`]. No
 /// version reads it as a time limit, and no other id has it.
-const HAS_DEMAND: u8 = 0x80;
-const DEMAND: usize = TIME_LIMIT - 2;
+const DEMAND_MARKER: u8 = 0x80;
+const DEMAND_INDEX: usize = TIME_LIMIT_INDEX - 2;
 
 /// The error for an invalid owner id.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl Owner {
             env!("CARGO_PKG_VERSION_MINOR"),
             env!("CARGO_PKG_VERSION_PATCH"),
         ];
-        bytes[TIME_LIMIT] = 0;
+        bytes[TIME_LIMIT_INDEX] = 0;
         bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
 
         let id = uuid::Builder::from_custom_bytes(bytes).into_uuid();
@@ -58,24 +58,26 @@ impl Owner {
     /// Returns this id with the run's `--timeout` encoded in it.
     pub(crate) fn with_time_limit(&self, limit: TimeLimit) -> Self {
         let mut bytes = self.bytes().unwrap_or_default();
-        bytes[TIME_LIMIT] = limit.to_byte();
+        bytes[TIME_LIMIT_INDEX] = limit.to_byte();
         Self(uuid::Uuid::from_bytes(bytes).to_string())
     }
 
     /// Returns the limit of the run that has this id, if it is known to have one.
     pub(crate) fn time_limit(&self) -> Option<TimeLimit> {
-        if self.dblock_version()? < HAS_TIME_LIMIT {
+        if self.dblock_version()? < TIME_LIMIT_SINCE_VERSION {
             return None;
         }
-        TimeLimit::from_byte(self.bytes()?[TIME_LIMIT])
+        TimeLimit::from_byte(self.bytes()?[TIME_LIMIT_INDEX])
     }
 
     /// Returns this id with a waiter's demand encoded in it, in place of ten random bits.
     pub(crate) fn with_demand(&self, demand: Demand) -> Self {
         let mut bytes = self.bytes().unwrap_or_default();
-        let random = u16::from_be_bytes([bytes[DEMAND], bytes[DEMAND + 1]]) & !Demand::MASK;
-        bytes[DEMAND..TIME_LIMIT].copy_from_slice(&(random | demand.to_number()).to_be_bytes());
-        bytes[TIME_LIMIT] = HAS_DEMAND;
+        let random =
+            u16::from_be_bytes([bytes[DEMAND_INDEX], bytes[DEMAND_INDEX + 1]]) & !Demand::MASK;
+        bytes[DEMAND_INDEX..TIME_LIMIT_INDEX]
+            .copy_from_slice(&(random | demand.to_number()).to_be_bytes());
+        bytes[TIME_LIMIT_INDEX] = DEMAND_MARKER;
         Self(uuid::Uuid::from_bytes(bytes).to_string())
     }
 
@@ -83,21 +85,23 @@ impl Owner {
     /// neither do those from [`Self::generate`].
     pub(crate) fn demand(&self) -> Option<Demand> {
         let bytes = self.bytes()?;
-        if bytes[TIME_LIMIT] != HAS_DEMAND || self.predates_ordered_queue() {
+        if bytes[TIME_LIMIT_INDEX] != DEMAND_MARKER || self.predates_ordered_queue() {
             return None;
         }
-        Demand::from_number(u16::from_be_bytes([bytes[DEMAND], bytes[DEMAND + 1]]) & Demand::MASK)
+        Demand::from_number(
+            u16::from_be_bytes([bytes[DEMAND_INDEX], bytes[DEMAND_INDEX + 1]]) & Demand::MASK,
+        )
     }
 
     /// Returns this id with its first digits replaced by the id prefixes of the two innermost
     /// leases in `outers`. A waiter's id thus shows which leases enclose the waiter, without an
     /// extra column.
-    pub(crate) fn inside(&self, outers: &[Self]) -> Self {
+    pub(crate) fn with_enclosing_leases(&self, outers: &[Self]) -> Self {
         let mut bytes = self.bytes().unwrap_or_default();
-        let links = bytes[..2 * LINK].chunks_mut(LINK);
+        let links = bytes[..2 * LINK_BYTES].chunks_mut(LINK_BYTES);
         let innermost_first = outers.iter().rev().filter_map(Self::bytes);
         for (link, outer) in links.zip(innermost_first) {
-            link.copy_from_slice(&outer[..LINK]);
+            link.copy_from_slice(&outer[..LINK_BYTES]);
         }
         Self(uuid::Uuid::from_bytes(bytes).to_string())
     }
@@ -107,9 +111,9 @@ impl Owner {
         let (Some(own), Some(outer)) = (self.bytes(), outer.bytes()) else {
             return false;
         };
-        own[..2 * LINK]
-            .chunks(LINK)
-            .any(|link| *link == outer[..LINK])
+        own[..2 * LINK_BYTES]
+            .chunks(LINK_BYTES)
+            .any(|link| *link == outer[..LINK_BYTES])
     }
 
     fn bytes(&self) -> Option<[u8; 16]> {
@@ -201,11 +205,11 @@ impl Ttl {
     /// # Errors
     ///
     /// Returns an error outside of [`Ttl::MIN`] to [`Ttl::MAX`].
-    pub fn new(length: Duration) -> Result<Self, TtlError> {
-        if length < Self::MIN || length > Self::MAX {
+    pub fn new(duration: Duration) -> Result<Self, TtlError> {
+        if duration < Self::MIN || duration > Self::MAX {
             return Err(TtlError);
         }
-        Ok(Self(Duration::from_millis(to_millis(length))))
+        Ok(Self(Duration::from_millis(to_millis(duration))))
     }
 
     /// Returns the length.
@@ -229,8 +233,8 @@ impl fmt::Display for Ttl {
 
 /// Converts a duration to whole milliseconds, the unit used in tables and JSON.
 #[must_use]
-pub fn to_millis(length: Duration) -> u64 {
-    u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
+pub fn to_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// The right to one slot of a key. Contains everything needed to renew or release it.

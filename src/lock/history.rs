@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, State, Token, fit, foremost};
+use crate::lock::{
+    Claimant, Grant, Holder, Key, Kind, Owner, State, Token, fit_to_column, foremost,
+};
 use crate::system::moment::StoreTime;
 
 /// How a lease ended.
@@ -159,7 +161,7 @@ impl Entry {
     #[must_use]
     pub fn reported_by_others(row: &Holder, ending: Ending, reason: Option<String>) -> Self {
         Self {
-            reason: reason.map(|reason| fit(&reason)),
+            reason: reason.map(|reason| fit_to_column(&reason)),
             held: row.held,
             renewals: row.renewals,
             acquired_at: row.acquired_at,
@@ -211,16 +213,16 @@ impl Entry {
             ..last_run.clone()
         };
         Self {
-            reason: Some(fit(reason)),
+            reason: Some(fit_to_column(reason)),
             ..Self::new(grant, Kind::Run, by, Ending::Released)
         }
     }
 
     /// Returns the entry for an operator's command on a key, with `what` as its reason. It is stored
     /// under [`Self::operator_commands_key`], and has the key itself in place of a command.
-    pub(crate) fn of_command(key: &Key, mut by: Claimant, what: &str) -> Self {
+    pub(crate) fn for_operator_command(key: &Key, mut by: Claimant, what: &str) -> Self {
         let grant = Grant {
-            key: Self::key_of_commands(key),
+            key: Self::operator_commands_key(key),
             slot: 0,
             owner: Owner::generate(),
             token: Token(0),
@@ -235,18 +237,18 @@ impl Entry {
     /// Returns the separate key under which operators' commands on `key` are recorded. Every
     /// version of dblock judges a job by the latest entries of the job's key, where the commands of
     /// a few deployments would crowd out the runs.
-    pub(crate) fn key_of_commands(key: &Key) -> Key {
+    pub(crate) fn operator_commands_key(key: &Key) -> Key {
         let checksum = crc32fast::hash(key.as_str().as_bytes());
         Key::from_store(format!("{}{checksum:08x}", Self::COMMANDS))
     }
 
-    pub(crate) fn is_key_of_commands(key: &Key) -> bool {
+    pub(crate) fn is_operator_commands_key(key: &Key) -> bool {
         key.as_str().starts_with(Self::COMMANDS)
     }
 
     /// Returns whether it is an entry of [`Self::for_operator_command`], as it is stored.
     pub(crate) fn is_stored_command(&self) -> bool {
-        self.kind == Kind::Block && Self::is_key_of_commands(&self.grant.key)
+        self.kind == Kind::Block && Self::is_operator_commands_key(&self.grant.key)
     }
 
     /// Moves a stored entry of [`Self::for_operator_command`] back to the key that the command
@@ -259,7 +261,7 @@ impl Entry {
 
     /// Returns whether the entry records an operator's command instead of a lease.
     pub(crate) fn is_by_operator(&self) -> bool {
-        self.kind == Kind::Block || self.is_retirement() || self.why_resolved().is_some()
+        self.kind == Kind::Block || self.is_retirement() || self.resolution_reason().is_some()
     }
 
     pub(crate) fn is_retirement(&self) -> bool {
@@ -267,7 +269,7 @@ impl Entry {
     }
 
     /// Returns the operator's reason, if `dblock resolve` added this entry.
-    pub(crate) fn why_resolved(&self) -> Option<&str> {
+    pub(crate) fn resolution_reason(&self) -> Option<&str> {
         if self.ending != Ending::Released {
             return None;
         }
@@ -292,7 +294,7 @@ impl Entry {
     }
 
     /// Returns whether the entry is neither a success nor a release by hand.
-    pub(crate) fn failed(&self) -> bool {
+    pub(crate) fn is_failure(&self) -> bool {
         !self.succeeded() && self.ending != Ending::Released
     }
 
@@ -365,7 +367,7 @@ impl Query {
         match self.ends {
             Ends::All => true,
             Ends::Succeeded => entry.succeeded(),
-            Ends::Failed => entry.failed(),
+            Ends::Failed => entry.is_failure(),
         }
     }
 }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-use crate::lock::{Claimant, Grant, INTENT_SLOT, Key, Kind, Owner, SHARED, Terms, fit};
+use crate::lock::{
+    Claimant, Grant, INTENT_SLOT, Key, Kind, Owner, SHARED_SLOT_COUNT, Terms, fit_to_column,
+};
 use crate::system::moment::StoreTime;
 
 /// A snapshot of a row in the lock table.
@@ -45,7 +47,7 @@ impl Holder {
     /// Returns whether the lease is a shared one.
     #[must_use]
     pub fn is_shared(&self) -> bool {
-        self.slots == SHARED
+        self.slots == SHARED_SLOT_COUNT
     }
 
     /// Returns whether this is a writer that waits for shared holders.
@@ -88,7 +90,7 @@ impl Holder {
     }
 
     /// Returns the time since the last renewal, or since the grant.
-    pub(crate) fn silent(&self) -> Duration {
+    pub(crate) fn time_since_renewal(&self) -> Duration {
         self.ttl.saturating_sub(self.remaining)
     }
 
@@ -100,7 +102,9 @@ impl Holder {
 
     /// Returns whether a job runs under this lease, and no renewal has been missed.
     pub(crate) fn is_running(&self) -> bool {
-        self.state == State::Held && self.kind == Kind::Run && self.silent() <= self.ttl * 2 / 3
+        self.state == State::Held
+            && self.kind == Kind::Run
+            && self.time_since_renewal() <= self.ttl * 2 / 3
     }
 
     /// Returns [`Self::acquired_at`] as a `StoreTime`.
@@ -110,13 +114,13 @@ impl Holder {
 }
 
 /// Formats a holder as `web-3 (pid 4242, deploy)`, or `web-3 (dblock acquire, deploy)`.
-pub(crate) struct Who<'a>(pub(crate) &'a Holder);
+pub(crate) struct HolderDisplay<'a>(pub(crate) &'a Holder);
 
-impl fmt::Display for Who<'_> {
+impl fmt::Display for HolderDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let who = &self.0.claimant;
         match self.0.kind {
-            Kind::Run => f.write_str(&who.as_process()),
+            Kind::Run => f.write_str(&who.describe_process()),
             // The acquiring process exited long ago.
             Kind::Acquire => write!(f, "{} (dblock acquire, {})", who.host, who.user),
             Kind::Block => write!(f, "{} on {}", who.user, who.host),
@@ -126,7 +130,7 @@ impl fmt::Display for Who<'_> {
 
 impl Claimant {
     /// Names the process by its host, pid and user.
-    pub(crate) fn as_process(&self) -> String {
+    pub(crate) fn describe_process(&self) -> String {
         format!("{} (pid {}, {})", self.host, self.pid, self.user)
     }
 }
@@ -269,8 +273,8 @@ impl Revocation {
     #[must_use]
     pub fn fitted(self) -> Self {
         Self {
-            by: fit(&self.by),
-            reason: self.reason.map(|reason| fit(&reason)),
+            by: fit_to_column(&self.by),
+            reason: self.reason.map(|reason| fit_to_column(&reason)),
         }
     }
 }

@@ -19,10 +19,10 @@ pub use answer::{Acquired, End, Released, Renewed, Revive};
 pub(crate) use demand::Demand;
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
 pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_in_a_row};
-pub(crate) use holder::Who;
+pub(crate) use holder::HolderDisplay;
 pub use holder::{Holder, Phase, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
-pub(crate) use request::fit;
+pub(crate) use request::fit_to_column;
 pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Row, millis};
 #[cfg(any(feature = "net", feature = "sqlite"))]
@@ -32,7 +32,7 @@ pub(crate) use slots::write_order;
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT,
-    REPEATS_SLOT, RESOLUTION_SLOT, SERVICE_SLOT, SHARED, SHARED_SLOTS, VARIANTS_SLOT,
+    REPEATS_SLOT, RESOLUTION_SLOT, SERVICE_SLOT, SHARED_SLOT_COUNT, SHARED_SLOTS, VARIANTS_SLOT,
     is_state_slot, retired_slots,
 };
 pub(crate) use time_limit::TimeLimit;

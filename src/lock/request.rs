@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::lock::{Key, Owner, SHARED, SHARED_SLOTS, Ttl};
+use crate::lock::{Key, Owner, SHARED_SLOT_COUNT, SHARED_SLOTS, Ttl};
 
 /// The kind of holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -66,17 +66,17 @@ impl Claimant {
     #[must_use]
     pub fn fitted(self) -> Self {
         Self {
-            host: fit(&self.host),
+            host: fit_to_column(&self.host),
             pid: self.pid,
-            user: fit(&self.user),
-            command: fit(&self.command),
-            note: self.note.map(|note| fit(&note)),
+            user: fit_to_column(&self.user),
+            command: fit_to_column(&self.command),
+            note: self.note.map(|note| fit_to_column(&note)),
         }
     }
 }
 
 /// Truncates a string to the column size and replaces control characters.
-pub(crate) fn fit(text: &str) -> String {
+pub(crate) fn fit_to_column(text: &str) -> String {
     let shown = text.chars().map(|c| if c.is_control() { ' ' } else { c });
     if text.chars().count() <= TEXT_MAX_CHARS {
         return shown.collect();
@@ -113,17 +113,17 @@ impl Terms {
     /// Returns the same terms for a shared lock.
     pub(crate) fn shared(self) -> Self {
         Self {
-            slots: SHARED,
+            slots: SHARED_SLOT_COUNT,
             ..self
         }
     }
 
     pub(crate) fn is_shared(&self) -> bool {
-        self.slots == SHARED
+        self.slots == SHARED_SLOT_COUNT
     }
 
     /// Returns the slots in which a job may run on these terms.
-    pub(crate) fn range(&self) -> Range<u16> {
+    pub(crate) fn slot_range(&self) -> Range<u16> {
         if self.is_shared() {
             SHARED_SLOTS
         } else {

@@ -94,7 +94,7 @@ impl Row {
             kind: request.kind,
             slots: terms.slots,
             ttl: request.ttl.get(),
-            expires_at: after(now.clock, request.ttl.get()),
+            expires_at: add_duration(now.clock, request.ttl.get()),
             delay: to_signed_millis(terms.lock_delay),
             keep_until: end_of_term(now.clock, terms.at_least),
             done_until: end_of_term(now.day, terms.once_per.unwrap_or_default()),
@@ -106,7 +106,7 @@ impl Row {
     #[must_use]
     pub fn block(
         key: &Key,
-        length: Option<Duration>,
+        duration: Option<Duration>,
         claimant: &Claimant,
         token: Token,
         now: Now,
@@ -120,7 +120,7 @@ impl Row {
         Self {
             phase: Phase::Blocked,
             kind: Kind::Block,
-            expires_at: length.map_or(i64::MAX, |duration| after(now.clock, duration)),
+            expires_at: duration.map_or(i64::MAX, |duration| add_duration(now.clock, duration)),
             ..Self::released(grant, claimant.clone(), now)
         }
     }
@@ -169,10 +169,10 @@ impl Row {
             return None;
         }
         let (state, remaining) = self.state(now)?;
-        Some(self.view(state, remaining, now))
+        Some(self.into_holder(state, remaining, now))
     }
 
-    pub(crate) fn view(self, state: State, remaining: Duration, now: Now) -> Holder {
+    pub(crate) fn into_holder(self, state: State, remaining: Duration, now: Now) -> Holder {
         Holder {
             grant: self.grant,
             state,
@@ -230,23 +230,23 @@ impl Moments {
 }
 
 /// Returns the moment `length` after `start`.
-pub(super) fn after(start: i64, length: Duration) -> i64 {
-    start.saturating_add_unsigned(to_millis(length))
+pub(super) fn add_duration(start: i64, duration: Duration) -> i64 {
+    start.saturating_add_unsigned(to_millis(duration))
 }
 
 /// Returns when a term such as `at_least` ends. For a term that was not requested, that is 0 and
 /// not `start`, so that it does not take effect when a clock is set back.
-fn end_of_term(start: i64, length: Duration) -> i64 {
-    if length.is_zero() {
+fn end_of_term(start: i64, duration: Duration) -> i64 {
+    if duration.is_zero() {
         0
     } else {
-        after(start, length)
+        add_duration(start, duration)
     }
 }
 
 /// Converts a duration to the milliseconds of a signed column.
-fn to_signed_millis(length: Duration) -> i64 {
-    i64::try_from(length.as_millis()).unwrap_or(i64::MAX)
+fn to_signed_millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Converts milliseconds to a duration, clamping negative values to zero.

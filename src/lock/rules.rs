@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::row::after;
+use super::row::add_duration;
 use crate::lock::{
     Acquired, BLOCK_SLOT, Claimant, End, Grant, Holder, Key, Now, Owner, Phase, Released, Renewed,
     Request, Revive, Revocation, Row, State, Token, Ttl,
@@ -47,26 +47,26 @@ pub fn acquire(
     if let Some(own) = &previous
         && own.state == State::Held
     {
-        return (Acquired::granted(own.grant.clone(), request, all), None);
+        return (Acquired::from_grant(own.grant.clone(), request, all), None);
     }
 
     let row = Row::granted(request, token, now);
     let grant = row.grant.clone();
     rows.insert(request.slot, row);
 
-    let answer = Acquired::granted(grant, request, holders(rows, now));
+    let answer = Acquired::from_grant(grant, request, holders(rows, now));
     let never_released = previous.filter(|row| row.state == State::Expired);
     (answer, never_released)
 }
 
 /// Returns the row of a grant.
-fn own<'a>(rows: &'a mut Rows, grant: &Grant) -> Option<&'a mut Row> {
+fn find_row_mut<'a>(rows: &'a mut Rows, grant: &Grant) -> Option<&'a mut Row> {
     rows.get_mut(&grant.slot).filter(|row| row.grant == *grant)
 }
 
 /// Extends a lease.
 pub fn renew(rows: &mut Rows, grant: &Grant, ttl: Ttl, revive: Revive, now: Now) -> Renewed {
-    let Some(row) = own(rows, grant) else {
+    let Some(row) = find_row_mut(rows, grant) else {
         return Renewed::Lost(holders(rows, now));
     };
     if let Some(revocation) = &row.revocation {
@@ -77,7 +77,7 @@ pub fn renew(rows: &mut Rows, grant: &Grant, ttl: Ttl, revive: Revive, now: Now)
         return Renewed::Lost(holders(rows, now));
     }
 
-    row.expires_at = after(now.clock, ttl.get());
+    row.expires_at = add_duration(now.clock, ttl.get());
     row.ttl = ttl.get();
     row.renewals = row.renewals.saturating_add(1);
     Renewed::Extended
@@ -85,7 +85,7 @@ pub fn renew(rows: &mut Rows, grant: &Grant, ttl: Ttl, revive: Revive, now: Now)
 
 /// Revokes a lease, if it is held.
 pub fn revoke(rows: &mut Rows, grant: &Grant, revocation: &Revocation, now: Now) -> bool {
-    let Some(row) = own(rows, grant) else {
+    let Some(row) = find_row_mut(rows, grant) else {
         return false;
     };
     if row.phase != Phase::Held || row.expires_at <= now.clock {
@@ -100,7 +100,7 @@ pub fn revoke(rows: &mut Rows, grant: &Grant, revocation: &Revocation, now: Now)
 /// Releases a lease. The row stays if its terms keep the slot closed and the lease
 /// was not revoked.
 pub fn release(rows: &mut Rows, grant: &Grant, end: End, now: Now) -> Released {
-    let Some(row) = own(rows, grant) else {
+    let Some(row) = find_row_mut(rows, grant) else {
         return Released::NotHeld;
     };
 
@@ -135,12 +135,12 @@ pub fn forget(rows: &mut Rows, owners: &[Owner]) {
 pub fn block(
     rows: &mut Rows,
     key: &Key,
-    length: Option<Duration>,
+    duration: Option<Duration>,
     claimant: &Claimant,
     token: Token,
     now: Now,
 ) {
-    let row = Row::block(key, length, claimant, token, now);
+    let row = Row::block(key, duration, claimant, token, now);
     rows.insert(BLOCK_SLOT, row);
 }
 

@@ -39,7 +39,7 @@ pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..SERVICE_SLOT;
     not(any(feature = "mysql", feature = "postgres", feature = "sqlite")),
     expect(dead_code, reason = "only the SQL stores order their writes")
 )]
-struct Record {
+struct RecordSlot {
     slot: u16,
     /// Whether the record is read and copied together with the schedule.
     of_schedule: bool,
@@ -54,26 +54,32 @@ struct Record {
 /// run that the schedule already has is not recorded again. The coverage is written last, because it
 /// hands its gaps over to the journal.
 #[rustfmt::skip]
-const RECORDS: [Record; 10] = [
-    Record { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
-    Record { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
-    Record { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
-    Record { slot: COVERAGE_SLOT,   of_schedule: true,  retired: true,  write: 9 },
-    Record { slot: VARIANTS_SLOT,   of_schedule: true,  retired: true,  write: 3 },
-    Record { slot: REPEATS_SLOT,    of_schedule: true,  retired: false, write: 2 },
-    Record { slot: RESOLUTION_SLOT, of_schedule: true,  retired: true,  write: 1 },
-    Record { slot: ONCE_SLOT,       of_schedule: false, retired: true,  write: 6 },
-    Record { slot: ORDER_SLOT,      of_schedule: false, retired: true,  write: 5 },
-    Record { slot: SERVICE_SLOT,    of_schedule: false, retired: true,  write: 10 },
+const RECORDS: [RecordSlot; 10] = [
+    RecordSlot { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
+    RecordSlot { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
+    RecordSlot { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
+    RecordSlot { slot: COVERAGE_SLOT,   of_schedule: true,  retired: true,  write: 9 },
+    RecordSlot { slot: VARIANTS_SLOT,   of_schedule: true,  retired: true,  write: 3 },
+    RecordSlot { slot: REPEATS_SLOT,    of_schedule: true,  retired: false, write: 2 },
+    RecordSlot { slot: RESOLUTION_SLOT, of_schedule: true,  retired: true,  write: 1 },
+    RecordSlot { slot: ONCE_SLOT,       of_schedule: false, retired: true,  write: 6 },
+    RecordSlot { slot: ORDER_SLOT,      of_schedule: false, retired: true,  write: 5 },
+    RecordSlot { slot: SERVICE_SLOT,    of_schedule: false, retired: true,  write: 10 },
 ];
 
 #[cfg(any(feature = "net", feature = "sqlite"))]
 pub(crate) fn schedule_slots() -> impl Iterator<Item = u16> {
-    RECORDS.iter().filter(|it| it.of_schedule).map(|it| it.slot)
+    RECORDS
+        .iter()
+        .filter(|record| record.of_schedule)
+        .map(|record| record.slot)
 }
 
 pub(crate) fn retired_slots() -> impl Iterator<Item = u16> {
-    RECORDS.iter().filter(|it| it.retired).map(|it| it.slot)
+    RECORDS
+        .iter()
+        .filter(|record| record.retired)
+        .map(|record| record.slot)
 }
 
 /// Returns a slot's place in the order of writes. The pages of a ledger come before all records.
@@ -81,13 +87,13 @@ pub(crate) fn retired_slots() -> impl Iterator<Item = u16> {
 pub(crate) fn write_order(slot: u16) -> u8 {
     RECORDS
         .iter()
-        .find(|it| it.slot == slot)
-        .map_or(0, |it| it.write)
+        .find(|record| record.slot == slot)
+        .map_or(0, |record| record.write)
 }
 
 /// The slot count that marks a lock as shared. No other lock can request this count, and no version
 /// of dblock runs alongside a holder whose count differs from its own.
-pub(crate) const SHARED: u16 = SLOTS_MAX + 1;
+pub(crate) const SHARED_SLOT_COUNT: u16 = SLOTS_MAX + 1;
 
 /// The slots of shared holders. The range is separate, so that the history shows whether a grant
 /// was shared.
@@ -99,5 +105,6 @@ pub(crate) const INTENT_SLOT: u16 = SHARED_SLOTS.end;
 
 /// Returns whether a slot holds the state of a job or of an alert, which never becomes obsolete.
 pub(crate) fn is_state_slot(slot: u16) -> bool {
-    (SLOTS_MAX..SHARED_SLOTS.start).contains(&slot) || RECORDS.iter().any(|it| it.slot == slot)
+    (SLOTS_MAX..SHARED_SLOTS.start).contains(&slot)
+        || RECORDS.iter().any(|record| record.slot == slot)
 }

@@ -5,7 +5,7 @@ use super::position::Position;
 use super::rules::Rules;
 
 /// What the words so far mean for the next one.
-pub(super) struct Arguments {
+pub(super) struct ArgumentContext {
     /// The password conventions of all programs that the words may name. Which word is a program is
     /// seldom certain: `sshpass` may start `mysql`, and a host may be called `mongo1`.
     conventions: Vec<Convention>,
@@ -14,7 +14,7 @@ pub(super) struct Arguments {
     rules: Rules,
 }
 
-impl Arguments {
+impl ArgumentContext {
     pub(super) fn new(position: Position, rules: Rules) -> Self {
         Self {
             conventions: Vec::new(),
@@ -26,14 +26,14 @@ impl Arguments {
 
     /// Notes what a script has between the last word and the next.
     pub(super) fn remember_separator(&mut self, separator: &str) {
-        self.position.pass_separator(separator);
+        self.position.advance_past_separator(separator);
     }
 
     /// Notes that a line may have ended before the next word, if that may be a program with password
     /// options. A script of two lines is stored as `rm a.zip zip -P SECRET a.zip b`.
     pub(super) fn allow_for_line_end(&mut self, word: &str, written: &str) {
-        let names_program = names::convention(word, false).is_some()
-            || expanded_conventions(word, written).next().is_some();
+        let names_program = names::password_convention(word, false).is_some()
+            || conventions_in_substitution(word, written).next().is_some();
         let is_test_of_find = names::is_among("-group -iname -name -user", &self.previous);
         if self.position.is_in_file_tool()
             && names_program
@@ -47,15 +47,18 @@ impl Arguments {
     /// Notes what a word means for those that follow it. In a script, `written` has its quotes and
     /// substitutions.
     pub(super) fn remember(&mut self, word: &str, written: &str) {
-        let is_program = self.rules != Rules::OfKeys && self.position.expects_program();
-        let own = names::convention(word, is_program);
-        for convention in own.into_iter().chain(expanded_conventions(word, written)) {
+        let is_program = self.rules != Rules::FrozenForKeys && self.position.expects_program();
+        let own = names::password_convention(word, is_program);
+        for convention in own
+            .into_iter()
+            .chain(conventions_in_substitution(word, written))
+        {
             if !self.conventions.contains(&convention) {
                 self.conventions.push(convention);
             }
         }
 
-        self.position.pass_word(word, &self.previous);
+        self.position.advance_past_word(word, &self.previous);
         word.clone_into(&mut self.previous);
     }
 
@@ -69,16 +72,16 @@ impl Arguments {
         // The dash of an option is seldom quoted, so `\-abc` and `'-abc'` count as values.
         let is_value = !is_option(word) || !written.starts_with('-');
         let mut starts = Vec::new();
-        starts.extend(self.start_by_option(word, is_value));
-        starts.extend(self.start_by_name(word));
+        starts.extend(self.secret_start_by_option(word, is_value));
+        starts.extend(self.secret_start_by_name(word));
 
         // The `-print` of `find /var/backups/mysql -print` is no password.
-        if self.rules != Rules::OfKeys && self.position.is_in_file_tool() {
+        if self.rules != Rules::FrozenForKeys && self.position.is_in_file_tool() {
             return starts;
         }
 
         for &convention in &self.conventions {
-            starts.extend(self.start_by_convention(word, is_value, convention));
+            starts.extend(self.secret_start_by_convention(word, is_value, convention));
         }
         if self.rules == Rules::Wary {
             starts.extend(start_of_likely_password(word, written));
@@ -88,7 +91,7 @@ impl Arguments {
 
     /// Returns the offset of the value of a long option such as `--password`. Programs in Go and
     /// Java write those with one dash.
-    fn start_by_option(&self, word: &str, is_value: bool) -> Option<usize> {
+    fn secret_start_by_option(&self, word: &str, is_value: bool) -> Option<usize> {
         let option = &*self.previous;
         // OpenSSL names the source of a password here, and FFmpeg counts its passes.
         if matches!(option, "-pass" | "-passin" | "-passout") && word.contains(':') {
@@ -103,20 +106,20 @@ impl Arguments {
         // In `mysqldump -pMySecret1 shop`, what looks like a name is the password itself.
         let may_have_password = option.starts_with("-p") && !option.starts_with("-pass");
         let is_secret = if may_have_password {
-            names::has_secret_ending(option, Value::of(word))
+            names::has_secret_ending(option, Value::new(word))
         } else {
-            self.rules.is_secret(option, Value::of(word))
+            self.rules.is_secret(option, Value::new(word))
         };
         is_secret.then_some(0)
     }
 
     /// Returns the offset of the value in `NAME=VALUE` or `NAME: VALUE`, if the name is a secret's.
-    fn start_by_name(&self, word: &str) -> Option<usize> {
+    fn secret_start_by_name(&self, word: &str) -> Option<usize> {
         // The second name is for forms like `--env=PGPASSWORD=x` and `--header=Authorization: x`.
         for (at, separator) in word.match_indices(['=', ':']).take(2) {
             let name = word[..at].rsplit('=').next().unwrap_or_default();
             let rest = &word[at + 1..];
-            let value = Value::of(rest.trim_start());
+            let value = Value::new(rest.trim_start());
             if !self.rules.is_secret(name, value) {
                 continue;
             }
@@ -125,7 +128,7 @@ impl Arguments {
             let is_authorization = name.ends_with("ion") && names::has_secret_ending(name, value);
             let is_header = rest.starts_with(' ')
                 || is_authorization
-                || self.follows("-H")
+                || self.follows_option("-H")
                 || self.previous == "--header"
                 || word.starts_with("--header=");
             if separator == ":" && !is_header {
@@ -136,7 +139,7 @@ impl Arguments {
         None
     }
 
-    fn start_by_convention(
+    fn secret_start_by_convention(
         &self,
         word: &str,
         is_value: bool,
@@ -147,7 +150,7 @@ impl Arguments {
             Convention::Attached(option) => attached(option),
             Convention::Separate(option) => (self.previous == option).then_some(0),
             Convention::Single(option) if self.previous == option && is_value => Some(0),
-            Convention::Combinable(option) if self.follows(option) => Some(0),
+            Convention::Combinable(option) if self.follows_option(option) => Some(0),
             Convention::Single(option) | Convention::Combinable(option) => attached(option),
             Convention::Login(option, separator) => {
                 let start = self.start_of_login(word, option)?;
@@ -165,7 +168,7 @@ impl Arguments {
 
     /// Returns the offset of the value of a short option or of `--user`.
     fn start_of_login(&self, word: &str, option: &str) -> Option<usize> {
-        if self.follows(option) || self.previous.ends_with("-user") {
+        if self.follows_option(option) || self.previous.ends_with("-user") {
             return Some(0);
         }
         if word.starts_with("--user=") {
@@ -176,17 +179,17 @@ impl Arguments {
     }
 
     /// Returns whether the previous word ends with a short option, as `-fsSLu` does with `-u`.
-    fn follows(&self, option: &str) -> bool {
+    fn follows_option(&self, option: &str) -> bool {
         are_short_options(&self.previous) && self.previous.ends_with(&option[1..])
     }
 }
 
 /// Returns the conventions of the programs in a word such as `$(which mysqldump)` or `"${CURL}"`.
-fn expanded_conventions(word: &str, written: &str) -> impl Iterator<Item = Convention> {
+fn conventions_in_substitution(word: &str, written: &str) -> impl Iterator<Item = Convention> {
     let expansion = if word.starts_with('$') { written } else { "" };
     expansion
-        .split(|letter| !is_name_char(letter))
-        .filter_map(|name| names::convention(&name.to_ascii_lowercase(), false))
+        .split(|c| !is_name_char(c))
+        .filter_map(|name| names::password_convention(&name.to_ascii_lowercase(), false))
 }
 
 /// Returns the offset of the value in `-pVALUE`, unless that looks like further options, a port or a path.
@@ -208,7 +211,7 @@ fn is_path_of_data(word: &str) -> bool {
     let Some((directory, name)) = word.rsplit_once('/') else {
         return false;
     };
-    let is_of_oracle = names::convention(word, false) == Some(Convention::Oracle);
+    let is_of_oracle = names::password_convention(word, false) == Some(Convention::Oracle);
     !directory.ends_with("bin") && directory != "." && !name.ends_with(".sh") && !is_of_oracle
 }
 

@@ -39,9 +39,9 @@ enum Syntax {
 
 impl Syntax {
     /// Returns whether a character ends a value that has no quotes.
-    fn ends_value(self, letter: char) -> bool {
-        let ends_word = self == Self::Script && "\"';|)<>`".contains(letter);
-        letter == '&' || letter.is_whitespace() || ends_word
+    fn ends_value(self, c: char) -> bool {
+        let ends_word = self == Self::Script && "\"';|)<>`".contains(c);
+        c == '&' || c.is_whitespace() || ends_word
     }
 }
 
@@ -66,12 +66,12 @@ struct Reader<'a> {
     rules: Rules,
     /// In `a=1,b=2,c=3`, every value extends to the same end. This cache avoids searching for that
     /// end again.
-    last_stretch: Stretch,
+    last_stretch: UnbrokenSpan,
 }
 
 /// A part of the text in which nothing ends a value without quotes.
 #[derive(Default)]
-struct Stretch {
+struct UnbrokenSpan {
     span: Range<usize>,
     /// Its end without the backslashes there.
     value_end: usize,
@@ -85,7 +85,7 @@ impl<'a> Reader<'a> {
             text,
             syntax,
             rules,
-            last_stretch: Stretch::default(),
+            last_stretch: UnbrokenSpan::default(),
         }
     }
 
@@ -136,7 +136,7 @@ impl<'a> Reader<'a> {
     /// Returns the span of the key in a ping URL. A suffix such as `/start` stays visible, so that
     /// whoever fills in the masks can tell the pings apart.
     fn ping_key_at(&mut self, start: usize) -> Option<Range<usize>> {
-        let is_of_key = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+        let is_of_key = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
         let rest = self.text[start..].trim_start_matches(is_of_key);
         let key = start..self.text.len() - rest.len();
 
@@ -182,17 +182,17 @@ impl<'a> Reader<'a> {
         if digits == 0 {
             return None;
         }
-        Some((start..start + digits, Value::of(&rest[..digits])))
+        Some((start..start + digits, Value::new(&rest[..digits])))
     }
 
     /// Returns the value that begins at `start`, without its quotes.
     fn value_at(&mut self, start: usize) -> (Range<usize>, Value<'a>) {
         if let Some(span) = quoted_value(self.text, start) {
-            return (span.clone(), Value::of(&self.text[span]));
+            return (span.clone(), Value::new(&self.text[span]));
         }
 
         if !self.last_stretch.span.contains(&start) {
-            self.last_stretch = self.stretch_from(start);
+            self.last_stretch = self.unbroken_span_from(start);
         }
 
         let span = start..self.last_stretch.value_end.max(start);
@@ -203,13 +203,13 @@ impl<'a> Reader<'a> {
         (span, value)
     }
 
-    fn stretch_from(&self, start: usize) -> Stretch {
+    fn unbroken_span_from(&self, start: usize) -> UnbrokenSpan {
         let stretch = self.text[start..]
-            .split(|letter| self.syntax.ends_value(letter))
+            .split(|c| self.syntax.ends_value(c))
             .next()
             .unwrap_or_default();
 
-        Stretch {
+        UnbrokenSpan {
             span: start..start + stretch.len(),
             value_end: start + stretch.trim_end_matches('\\').len(),
             last_url: stretch.rfind(AFTER_SCHEME).map(|at| start + at),

@@ -21,13 +21,13 @@ struct ClosingMark {
 }
 
 impl ClosingMarks {
-    pub(super) fn of(script: &str) -> Self {
+    pub(super) fn from_script(script: &str) -> Self {
         let script = script.as_bytes();
         let mut ends = Self(vec![[None; CLOSERS.len()]; script.len()]);
         for at in (0..script.len()).rev() {
             let is_special = CLOSERS.contains(&script[at]) || b"\\$(".contains(&script[at]);
             if is_special {
-                ends.0[at] = CLOSERS.map(|closer| ends.work_out(closer, script, at));
+                ends.0[at] = CLOSERS.map(|closer| ends.compute_mark(closer, script, at));
             } else if let Some(&next) = ends.0.get(at + 1) {
                 ends.0[at] = next;
             }
@@ -41,12 +41,12 @@ impl ClosingMarks {
     }
 
     fn get(&self, closer: u8, start: usize) -> Option<ClosingMark> {
-        let column = CLOSERS.iter().position(|&it| it == closer)?;
+        let column = CLOSERS.iter().position(|&candidate| candidate == closer)?;
         self.0.get(start)?[column]
     }
 
     /// Computes the closing mark for offset `at` from the marks of all later offsets.
-    fn work_out(&self, closer: u8, script: &[u8], at: usize) -> Option<ClosingMark> {
+    fn compute_mark(&self, closer: u8, script: &[u8], at: usize) -> Option<ClosingMark> {
         if script[at] == closer {
             let at = u32::try_from(at).ok()?;
             return Some(ClosingMark { at, depth: 1 });

@@ -33,17 +33,17 @@ pub(super) fn is_secret(name: &str, value: Value<'_>) -> bool {
         return false;
     }
 
-    let words = words(name);
+    let words = split_into_words(name);
     let is_option = name.starts_with('-');
     if is_option && words.first().is_some_and(|first| is_among(VERBS, first)) {
         return false;
     }
 
-    has_telling_word(&words, value.text) || is_variant_of_secret(&words, is_option, value)
+    has_secret_word(&words, value.text) || is_variant_of_secret(&words, is_option, value)
 }
 
-fn has_telling_word(words: &[String], value: &str) -> bool {
-    let Some(at) = (0..words.len()).rfind(|&at| ends_in_telling_word(&words[..=at])) else {
+fn has_secret_word(words: &[String], value: &str) -> bool {
+    let Some(at) = (0..words.len()).rfind(|&at| ends_in_secret_word(&words[..=at])) else {
         return false;
     };
     match &words[at..] {
@@ -55,7 +55,7 @@ fn has_telling_word(words: &[String], value: &str) -> bool {
     }
 }
 
-fn ends_in_telling_word(words: &[String]) -> bool {
+fn ends_in_secret_word(words: &[String]) -> bool {
     match words {
         [.., kind, last] if last == "key" => {
             is_among("api private secret", kind) || is_among(SECRET_KEYS, kind)
@@ -106,7 +106,7 @@ fn begins_like_uuid(value: &str) -> bool {
 }
 
 /// Splits a name such as `db.password2` or `APIKeyLive` into words in lower case.
-fn words(name: &str) -> Vec<String> {
+fn split_into_words(name: &str) -> Vec<String> {
     let mut words = Vec::new();
     for part in name.split(['-', '_', '.']) {
         let mut start = 0;
@@ -122,8 +122,8 @@ fn words(name: &str) -> Vec<String> {
 
 fn begins_word(letters: &[u8], at: usize) -> bool {
     let before = letters[at - 1];
-    let letter = letters[at];
+    let byte = letters[at];
     let precedes_lowercase = letters.get(at + 1).is_some_and(u8::is_ascii_lowercase);
     let is_hump = before.is_ascii_lowercase() || precedes_lowercase;
-    (letter.is_ascii_uppercase() && is_hump) || before.is_ascii_digit() != letter.is_ascii_digit()
+    (byte.is_ascii_uppercase() && is_hump) || before.is_ascii_digit() != byte.is_ascii_digit()
 }

@@ -2,7 +2,7 @@
 //! another key in `dblock crontab`, and let it run twice. Never change one.
 //!
 //! Samples cannot notice a word that is new to a list. Such a word must not apply to
-//! `Rules::OfKeys`, and gets a sample here that shows it.
+//! `Rules::FrozenForKeys`, and gets a sample here that shows it.
 
 use super::has_password;
 

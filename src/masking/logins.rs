@@ -7,7 +7,7 @@ use super::spans::Secrets;
 use crate::url::{self, UrlParts};
 
 /// Returns the passwords in URLs.
-pub(super) fn passwords(argument: &str) -> Secrets {
+pub(super) fn url_passwords(argument: &str) -> Secrets {
     let mut passwords = Vec::new();
     let mut rest = argument;
     while let Some((front, after)) = url::split_scheme(rest) {
@@ -30,7 +30,7 @@ pub(super) fn passwords(argument: &str) -> Secrets {
 }
 
 /// Returns the user of each `https://TOKEN@HOST`, which is how Git takes a token.
-pub(super) fn tokens(text: &str) -> Secrets {
+pub(super) fn url_tokens(text: &str) -> Secrets {
     ["http://", "https://"]
         .into_iter()
         .flat_map(|scheme| text.match_indices(scheme))
@@ -42,9 +42,9 @@ pub(super) fn tokens(text: &str) -> Secrets {
 fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
     // Stop at the end of the authority, or each URL would rescan all the URLs that follow.
     let authority = text[start..]
-        .split(|letter: char| letter == '/' || letter == '?' || letter.is_whitespace())
+        .split(|c: char| c == '/' || c == '?' || c.is_whitespace())
         .next()?;
-    let url = UrlParts::of(authority);
+    let url = UrlParts::parse(authority);
 
     let user = url.user();
     let has_no_password = matches!(url.password(), None | Some("" | "x-oauth-basic"));
@@ -78,6 +78,6 @@ pub(crate) fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
 }
 
 /// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).
-fn is_scheme_char(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "+-.".contains(letter)
+fn is_scheme_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "+-.".contains(c)
 }

@@ -35,12 +35,12 @@ mod tests;
 
 use std::mem;
 
-use self::arguments::Arguments;
+use self::arguments::ArgumentContext;
 use self::names::is_name_char;
 use self::position::Position;
 use self::rules::Rules;
 use self::script::ParsedScript;
-use self::spans::{Secrets, replace, shifted};
+use self::spans::{Secrets, mask_spans, shifted};
 use crate::system::shell;
 
 pub(crate) use frozen::line_for_job_id;
@@ -68,7 +68,7 @@ struct Search {
 }
 
 impl Search {
-    fn by(rules: Rules) -> Self {
+    fn new(rules: Rules) -> Self {
         Self {
             rules,
             depth: 0,
@@ -88,15 +88,15 @@ impl Search {
 
 /// Returns the words of a command with `***` in place of each secret.
 pub(crate) fn mask(words: &[String]) -> Vec<String> {
-    mask_words(words, Search::by(Rules::Current))
+    mask_words(words, Search::new(Rules::Current))
 }
 
 fn mask_words(words: &[String], search: Search) -> Vec<String> {
-    let mut arguments = Arguments::new(Position::default(), search.rules);
+    let mut arguments = ArgumentContext::new(Position::default(), search.rules);
     let mut masked = Vec::with_capacity(words.len());
     for word in words {
-        let secrets = in_argument(word, word, &arguments, search);
-        masked.push(replace(word, secrets));
+        let secrets = secrets_in_argument(word, word, &arguments, search);
+        masked.push(mask_spans(word, secrets));
         arguments.remember(word, word);
     }
     masked
@@ -120,17 +120,17 @@ pub(crate) fn without_likely_passwords(text: &str) -> String {
 /// search, with the newer rules switched off, and `key_tests.rs` pins it. If a test there fails,
 /// restrict the change to [`Rules::Current`].
 pub(crate) fn has_password(text: &str) -> bool {
-    mask_line(text, Rules::OfKeys) != text
+    mask_line(text, Rules::FrozenForKeys) != text
 }
 
 fn mask_line(text: &str, rules: Rules) -> String {
-    let secrets = in_script(
+    let secrets = secrets_in_parsed_script(
         text,
         Certainty::Certain,
         Position::default(),
-        Search::by(rules),
+        Search::new(rules),
     );
-    replace(text, secrets)
+    mask_spans(text, secrets)
 }
 
 /// Returns the secrets inside one argument: in a URL, a form, or JSON.
@@ -141,10 +141,10 @@ pub(crate) fn secrets_in_word(word: &str) -> Secrets {
 /// Returns a stored command as it may be shown. The version that stored it may have known fewer
 /// kinds of secret.
 pub(crate) fn shown_command(stored: &str) -> String {
-    let words = shell::words(stored);
+    let words = shell::split_quoted_words(stored);
     let search = Search {
         is_stored: true,
-        ..Search::by(Rules::Current)
+        ..Search::new(Rules::Current)
     };
     let masked = mask_words(&words, search);
     if masked == words {
@@ -154,18 +154,23 @@ pub(crate) fn shown_command(stored: &str) -> String {
 }
 
 /// Returns the secrets in a word of a command, given its value and how it is written.
-fn in_argument(word: &str, written: &str, arguments: &Arguments, search: Search) -> Secrets {
+fn secrets_in_argument(
+    word: &str,
+    written: &str,
+    arguments: &ArgumentContext,
+    search: Search,
+) -> Secrets {
     // In `mysqldump -c -pSECRET`, an option follows.
     if arguments.expects_script() && !word.starts_with('-') && search.may_descend() {
-        return in_script(word, Certainty::Certain, Position::default(), search);
+        return secrets_in_parsed_script(word, Certainty::Certain, Position::default(), search);
     }
 
     let may_be_script = word.contains(char::is_whitespace) && search.may_descend();
     let mut secrets = if may_be_script {
-        in_guessed_script(word, search)
+        secrets_in_guessed_script(word, search)
     } else {
         let mut secrets = embedded::secrets_in_word(word, search.rules);
-        secrets.extend(in_logins(word));
+        secrets.extend(secrets_in_logins(word));
         secrets
     };
 
@@ -181,8 +186,8 @@ fn in_argument(word: &str, written: &str, arguments: &Arguments, search: Search)
 }
 
 /// Returns the secrets in an argument with spaces, which is read as a script.
-fn in_guessed_script(word: &str, search: Search) -> Secrets {
-    let script = after_name(word);
+fn secrets_in_guessed_script(word: &str, search: Search) -> Secrets {
+    let script = without_name_prefix(word);
     let offset = word.len() - script.len();
     // In `COMPRESS=gzip mysqldump`, what follows the name is no program.
     let position = if offset > 0 {
@@ -191,7 +196,7 @@ fn in_guessed_script(word: &str, search: Search) -> Secrets {
         Position::default()
     };
 
-    let secrets = in_script(script, Certainty::Guessed, position, search);
+    let secrets = secrets_in_parsed_script(script, Certainty::Guessed, position, search);
     shifted(secrets, offset)
 }
 
@@ -205,7 +210,7 @@ fn assigns_variable(script: &str, at: usize) -> bool {
 
 /// Returns the value of `NAME=VALUE`, or else the whole word. In `--rsh='sshpass -p SECRET ssh'`,
 /// the command begins there.
-fn after_name(word: &str) -> &str {
+fn without_name_prefix(word: &str) -> &str {
     match word.split_once('=') {
         Some((name, value)) if name.chars().all(is_name_char) => value,
         _ => word,
@@ -213,7 +218,12 @@ fn after_name(word: &str) -> &str {
 }
 
 /// Returns the secrets in a script, whose first word is at `position`.
-fn in_script(text: &str, certainty: Certainty, mut position: Position, search: Search) -> Secrets {
+fn secrets_in_parsed_script(
+    text: &str,
+    certainty: Certainty,
+    mut position: Position,
+    search: Search,
+) -> Secrets {
     let script = ParsedScript::read(text);
     let is_certain = certainty == Certainty::Certain;
     // A variable that the shell has yet to expand is no secret.
@@ -224,17 +234,17 @@ fn in_script(text: &str, certainty: Certainty, mut position: Position, search: S
     let is_searched = |at| script.is_bare_at(at) || (!is_certain && text[at..].starts_with(':'));
     let mut secrets = embedded::secrets_in_script(text, search.rules, is_searched);
     secrets.retain(|secret| !is_variable(secret.start));
-    secrets.extend(in_logins(text));
+    secrets.extend(secrets_in_logins(text));
 
     let mut read_until = 0;
     for command in &script.commands {
-        let mut arguments = Arguments::new(mem::take(&mut position), search.rules);
+        let mut arguments = ArgumentContext::new(mem::take(&mut position), search.rules);
         for word in command {
             let written = &text[word.span.clone()];
             arguments.remember_separator(&text[read_until..word.span.start]);
 
-            for part in in_argument(&word.value, written, &arguments, search.deeper()) {
-                if !is_variable(word.origin(part.start)) {
+            for part in secrets_in_argument(&word.value, written, &arguments, search.deeper()) {
+                if !is_variable(word.offset_in_script(part.start)) {
                     secrets.push(word.span_of(&part));
                 }
             }
@@ -250,7 +260,8 @@ fn in_script(text: &str, certainty: Certainty, mut position: Position, search: S
     if search.may_descend() {
         for inside in &script.substitutions {
             let inner = &text[inside.clone()];
-            let found = in_script(inner, certainty, Position::default(), search.deeper());
+            let found =
+                secrets_in_parsed_script(inner, certainty, Position::default(), search.deeper());
             secrets.extend(shifted(found, inside.start));
         }
     }
@@ -267,19 +278,19 @@ fn is_usual_variable(text: &str) -> bool {
         return true;
     }
 
-    let is_capital = |letter: char| letter.is_ascii_uppercase() || letter == '_';
+    let is_capital = |c: char| c.is_ascii_uppercase() || c == '_';
     let after_name = name
         .chars()
-        .find(|&letter| !is_capital(letter) && !letter.is_ascii_digit());
+        .find(|&c| !is_capital(c) && !c.is_ascii_digit());
     let is_whole =
         after_name.is_none_or(|next| next.is_whitespace() || "\"'\\/&;|)".contains(next));
     name.starts_with(is_capital) && is_whole
 }
 
-fn in_logins(text: &str) -> Secrets {
+fn secrets_in_logins(text: &str) -> Secrets {
     // Most words have no colon, and a command may have very many.
     if !text.contains(':') {
         return Vec::new();
     }
-    [logins::passwords(text), logins::tokens(text)].concat()
+    [logins::url_passwords(text), logins::url_tokens(text)].concat()
 }

@@ -1,7 +1,7 @@
 //! Which names and options stand for a secret. Pure.
 //!
 //! The keys of `dblock crontab` depend on every list here: a new rule must not apply to
-//! `Rules::OfKeys`.
+//! `Rules::FrozenForKeys`.
 
 use crate::url::AFTER_SCHEME;
 
@@ -114,16 +114,16 @@ pub(super) struct Value<'a> {
 }
 
 impl<'a> Value<'a> {
-    pub(super) fn of(text: &'a str) -> Self {
+    pub(super) fn new(text: &'a str) -> Self {
         let has_url = text.contains(AFTER_SCHEME);
         Self { text, has_url }
     }
 }
 
 /// Returns whether a name contains one of the `STEMS`. This quick test rules out most names.
-pub(super) fn has_stem(name: &str) -> bool {
+pub(super) fn has_secret_stem(name: &str) -> bool {
     let mut joined = name.to_ascii_lowercase();
-    joined.retain(|letter| letter != '-' && letter != '_');
+    joined.retain(|c| c != '-' && c != '_');
     joined.len() > 1 && STEMS.iter().any(|stem| joined.contains(stem))
 }
 
@@ -179,7 +179,9 @@ fn ends_with_any(text: &str, endings: &[&str]) -> bool {
 
 /// Returns whether a name is that of a secret in the query of a URL, although it is none elsewhere.
 pub(super) fn is_secret_in_query(name: &str) -> bool {
-    IN_QUERY.iter().any(|it| name.eq_ignore_ascii_case(it))
+    IN_QUERY
+        .iter()
+        .any(|known| name.eq_ignore_ascii_case(known))
 }
 
 /// Returns whether a list of words, with spaces between them, has this one.
@@ -187,21 +189,21 @@ pub(super) fn is_among(list: &str, word: &str) -> bool {
     list.split_ascii_whitespace().any(|known| known == word)
 }
 
-pub(super) fn is_name_char(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "-_.".contains(letter)
+pub(super) fn is_name_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "-_.".contains(c)
 }
 
 /// Returns whether a value is the name of a file. A key in Base64 may begin with a slash too.
 pub(super) fn is_file(value: &str) -> bool {
     let starts_like_path = ["/", "./", "../", "~/"]
         .iter()
-        .any(|it| value.starts_with(it));
+        .any(|prefix| value.starts_with(prefix));
     (starts_like_path && !value.contains(['+', '='])) || ends_with_any(value, &FILE_ENDINGS)
 }
 
 /// Returns the convention of the program that a word names. `is_program` says that the word is in
 /// command position, and so is not a directory.
-pub(super) fn convention(word: &str, is_program: bool) -> Option<Convention> {
+pub(super) fn password_convention(word: &str, is_program: bool) -> Option<Convention> {
     if word.contains(['=', ' ']) {
         return None;
     }

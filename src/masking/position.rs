@@ -55,7 +55,7 @@ const LONG_SWITCHES: &str = "-- --foreground --interactive --no-run-if-empty --n
 
 /// What the next word of a command is.
 #[derive(Clone, Copy, Default)]
-enum Spot {
+enum WordRole {
     #[default]
     Program,
     /// After a time field of a crontab: another field, a user or the program.
@@ -76,7 +76,7 @@ enum Spot {
 /// How far a command has been read.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Position {
-    spot: Spot,
+    spot: WordRole,
     /// Whether the words are those of an `-exec` of find(1).
     is_in_exec: bool,
 }
@@ -85,7 +85,7 @@ impl Position {
     /// Returns a position at which the role of the next words is unknown.
     pub(super) fn unclear() -> Self {
         Self {
-            spot: Spot::Unclear,
+            spot: WordRole::Unclear,
             is_in_exec: false,
         }
     }
@@ -94,17 +94,17 @@ impl Position {
     pub(super) fn expects_program(self) -> bool {
         matches!(
             self.spot,
-            Spot::Program | Spot::AfterTime | Spot::InLauncher(_, 0)
+            WordRole::Program | WordRole::AfterTime | WordRole::InLauncher(_, 0)
         )
     }
 
     /// Returns whether the next word is an argument of a program that takes no password.
     pub(super) fn is_in_file_tool(self) -> bool {
-        matches!(self.spot, Spot::InFind | Spot::InFileTool)
+        matches!(self.spot, WordRole::InFind | WordRole::InFileTool)
     }
 
     /// Notes the brackets and redirections that a script has before the next word.
-    pub(super) fn pass_separator(&mut self, separator: &str) {
+    pub(super) fn advance_past_separator(&mut self, separator: &str) {
         let is_target = separator.contains(['<', '>']) && !self.is_in_file_tool();
         if separator.trim_end().ends_with('(') {
             *self = Self::default();
@@ -113,26 +113,28 @@ impl Position {
         }
     }
 
-    pub(super) fn pass_word(&mut self, word: &str, previous: &str) {
+    pub(super) fn advance_past_word(&mut self, word: &str, previous: &str) {
         let ends_exec = matches!((previous, word), (_, ";" | "\\;") | ("{}", "+"));
         if self.is_in_exec && ends_exec {
             self.is_in_exec = false;
-            self.spot = Spot::InFind;
+            self.spot = WordRole::InFind;
         } else if matches!(word, ";" | "|" | "||" | "&" | "&&") {
             // The shell behind ssh(1) takes such an argument for an operator.
             *self = Self::default();
         } else if may_begin_command(word) {
-            self.spot = Spot::Unclear;
-        } else if matches!(self.spot, Spot::InFind) && is_among("-exec -execdir -ok -okdir", word) {
+            self.spot = WordRole::Unclear;
+        } else if matches!(self.spot, WordRole::InFind)
+            && is_among("-exec -execdir -ok -okdir", word)
+        {
             self.is_in_exec = true;
-            self.spot = Spot::Program;
+            self.spot = WordRole::Program;
         } else {
             self.spot = self.spot.after(word, previous);
         }
     }
 }
 
-impl Spot {
+impl WordRole {
     fn after(self, word: &str, previous: &str) -> Self {
         match self {
             Self::Program | Self::AfterTime if is_time_field(word) => Self::AfterTime,
@@ -140,7 +142,7 @@ impl Spot {
             // This is also the name of a user.
             Self::AfterTime if word == "rsync" => Self::Unclear,
             Self::Program | Self::AfterTime => Self::after_program(word),
-            Self::InLauncher(launcher, operands) => launcher.spot_after(word, operands),
+            Self::InLauncher(launcher, operands) => launcher.role_after(word, operands),
             Self::LauncherValue(launcher, operands) => Self::InLauncher(launcher, operands),
             Self::InDocker if word == "exec" => Self::InLauncher(&IN_CONTAINER, 1),
             Self::InDocker if is_among("compose container", word) => Self::InDocker,
@@ -167,7 +169,10 @@ impl Spot {
             "docker" | "docker-compose" | "podman" => Self::InDocker,
             "kubectl" => Self::BeforeDashes,
             _ if is_among(FILE_TOOLS, name) => Self::InFileTool,
-            _ => match LAUNCHERS.iter().find(|it| is_among(it.names, name)) {
+            _ => match LAUNCHERS
+                .iter()
+                .find(|launcher| is_among(launcher.names, name))
+            {
                 Some(launcher) => Self::InLauncher(launcher, launcher.operands),
                 None => Self::Unclear,
             },
@@ -176,27 +181,27 @@ impl Spot {
 }
 
 impl LauncherSyntax {
-    fn spot_after(&'static self, word: &str, operands: u8) -> Spot {
-        let goes_on = Spot::InLauncher(self, operands);
+    fn role_after(&'static self, word: &str, operands: u8) -> WordRole {
+        let goes_on = WordRole::InLauncher(self, operands);
         if word.starts_with("--") {
             return match word {
-                "--user" => Spot::LauncherValue(self, operands),
+                "--user" => WordRole::LauncherValue(self, operands),
                 _ if word.contains('=') || is_among(LONG_SWITCHES, word) => goes_on,
-                _ => Spot::Unclear,
+                _ => WordRole::Unclear,
             };
         }
 
         if let Some(letters) = word.strip_prefix('-') {
             // The first letter that takes a value takes the rest of the word, if there is one.
-            return match letters.split_once(|letter| self.letters.contains(letter)) {
-                Some((_, "")) => Spot::LauncherValue(self, operands),
+            return match letters.split_once(|c| self.letters.contains(c)) {
+                Some((_, "")) => WordRole::LauncherValue(self, operands),
                 _ => goes_on,
             };
         }
 
         match operands.checked_sub(1) {
-            Some(left) => Spot::InLauncher(self, left),
-            None => Spot::after_program(word),
+            Some(left) => WordRole::InLauncher(self, left),
+            None => WordRole::after_program(word),
         }
     }
 }
@@ -216,6 +221,6 @@ fn is_assignment(word: &str) -> bool {
 }
 
 fn is_time_field(word: &str) -> bool {
-    let is_of_field = |letter: char| letter.is_ascii_digit() || "*/,-~".contains(letter);
+    let is_of_field = |c: char| c.is_ascii_digit() || "*/,-~".contains(c);
     word.starts_with('@') || word.chars().all(is_of_field)
 }

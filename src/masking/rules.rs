@@ -11,16 +11,16 @@ pub(super) enum Rules {
     Wary,
     /// The rules of version 0.2.2. They decide whether `dblock crontab` includes a URL's query in a
     /// key, and whether it accepts a URL, so what they find must not change.
-    OfKeys,
+    FrozenForKeys,
 }
 
 impl Rules {
     /// Returns whether an option, variable or header of this name makes its value a secret.
     pub(super) fn is_secret(self, name: &str, value: Value<'_>) -> bool {
-        if !names::has_stem(name) {
+        if !names::has_secret_stem(name) {
             return false;
         }
         names::has_secret_ending(name, value)
-            || (self != Self::OfKeys && inner_words::is_secret(name, value))
+            || (self != Self::FrozenForKeys && inner_words::is_secret(name, value))
     }
 }

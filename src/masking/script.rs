@@ -28,12 +28,12 @@ pub(super) struct Word {
     /// The word without its quotes. A single `$` stands for a whole substitution.
     pub value: String,
     /// Where each byte of the value comes from.
-    origins: Vec<WrittenLetter>,
+    origins: Vec<WrittenChar>,
     pub span: Range<usize>,
 }
 
 #[derive(Clone)]
-struct WrittenLetter {
+struct WrittenChar {
     /// The letter, with the backslash that escapes it.
     span: Range<usize>,
     /// Where the quotation begins that encloses it.
@@ -54,14 +54,14 @@ impl ParsedScript {
         let mut script = Self::default();
         let mut command = Vec::new();
         let mut at = 0;
-        while let Some(letter) = text[at..].chars().next() {
+        while let Some(c) = text[at..].chars().next() {
             if text[at..].starts_with("\\\n") {
                 at += 2;
-            } else if is_separator(letter) {
+            } else if is_separator(c) {
                 if ends_command(text, at) {
                     script.commands.push(mem::take(&mut command));
                 }
-                at += letter.len_utf8();
+                at += c.len_utf8();
             } else {
                 let word = script.read_word(text, at);
                 at = word.span.end;
@@ -88,18 +88,18 @@ impl ParsedScript {
             span: at..at,
             ..Word::default()
         };
-        while text[at..].starts_with(|letter| !is_separator(letter)) {
-            let Some((quoting, inside)) = self.quotation(text, at) else {
-                let (letter, span) = self.read_letter(text, at..text.len(), Quoting::Bare);
-                at = word.push(letter, span, None);
+        while text[at..].starts_with(|c| !is_separator(c)) {
+            let Some((quoting, inside)) = self.quotation_at(text, at) else {
+                let (c, span) = self.read_char(text, at..text.len(), Quoting::Bare);
+                at = word.push(c, span, None);
                 continue;
             };
 
             let start = at;
             at = inside.start;
             while at < inside.end {
-                let (letter, span) = self.read_letter(text, at..inside.end, quoting);
-                at = word.push(letter, span, Some(start));
+                let (c, span) = self.read_char(text, at..inside.end, quoting);
+                at = word.push(c, span, Some(start));
             }
             at = inside.end + 1;
             self.quotations.push(start..at);
@@ -111,7 +111,7 @@ impl ParsedScript {
 
     /// Returns the first character of `part`, and its span with any escaping backslash. A whole
     /// substitution is read as one `$`.
-    fn read_letter(
+    fn read_char(
         &mut self,
         text: &str,
         part: Range<usize>,
@@ -119,12 +119,12 @@ impl ParsedScript {
     ) -> (char, Range<usize>) {
         let at = part.start;
         let mut letters = text[part.clone()].chars();
-        let letter = letters.next().unwrap_or_default();
-        let end = at + letter.len_utf8();
+        let c = letters.next().unwrap_or_default();
+        let end = at + c.len_utf8();
 
         let expands = matches!(quoting, Quoting::Bare | Quoting::Double);
         if expands
-            && let Some(inside) = self.substitution(text, at)
+            && let Some(inside) = self.substitution_at(text, at)
             && inside.end < part.end
         {
             let span = at..inside.end + 1;
@@ -133,20 +133,20 @@ impl ParsedScript {
             return ('$', span);
         }
 
-        match (letter, letters.next()) {
+        match (c, letters.next()) {
             ('\\', Some(next)) if quoting.escapes(next) => (next, at..end + next.len_utf8()),
             ('$', Some(next))
                 if expands && (next.is_ascii_alphanumeric() || "_{".contains(next)) =>
             {
                 self.expansions.push(at);
-                (letter, at..end)
+                (c, at..end)
             }
-            _ => (letter, at..end),
+            _ => (c, at..end),
         }
     }
 
     /// Returns the kind and the inside of the quotation that begins at this offset.
-    fn quotation(&self, text: &str, at: usize) -> Option<(Quoting, Range<usize>)> {
+    fn quotation_at(&self, text: &str, at: usize) -> Option<(Quoting, Range<usize>)> {
         let (quoting, start) = match text.as_bytes()[at..] {
             [b'\'', ..] => (Quoting::Single, at + 1),
             [b'"', ..] => (Quoting::Double, at + 1),
@@ -167,7 +167,7 @@ impl ParsedScript {
     }
 
     /// Returns the inside of the substitution that begins at this offset.
-    fn substitution(&self, text: &str, at: usize) -> Option<Range<usize>> {
+    fn substitution_at(&self, text: &str, at: usize) -> Option<Range<usize>> {
         let (closer, start) = match text.as_bytes()[at..] {
             [b'`', ..] => (b'`', at + 1),
             [b'$', b'(', ..] => (b')', at + 2),
@@ -178,23 +178,23 @@ impl ParsedScript {
 
     fn find_end(&self, closer: u8, text: &str, start: usize) -> Option<usize> {
         self.ends
-            .get_or_init(|| ClosingMarks::of(text))
+            .get_or_init(|| ClosingMarks::from_script(text))
             .find(closer, start)
     }
 }
 
 impl Word {
     /// Appends a character, and returns the offset after it in the script.
-    fn push(&mut self, letter: char, span: Range<usize>, quotation: Option<usize>) -> usize {
+    fn push(&mut self, c: char, span: Range<usize>, quotation: Option<usize>) -> usize {
         let end = span.end;
-        self.value.push(letter);
+        self.value.push(c);
         self.origins
-            .resize(self.value.len(), WrittenLetter { span, quotation });
+            .resize(self.value.len(), WrittenChar { span, quotation });
         end
     }
 
     /// Returns the offset in the script from which a byte of the value comes.
-    pub(super) fn origin(&self, at: usize) -> usize {
+    pub(super) fn offset_in_script(&self, at: usize) -> usize {
         self.origins[at].span.start
     }
 
@@ -218,11 +218,11 @@ impl Word {
 
 impl Quoting {
     /// Returns whether a backslash escapes this letter.
-    fn escapes(self, letter: char) -> bool {
+    fn escapes(self, c: char) -> bool {
         match self {
             Self::Bare | Self::DollarSingle => true,
             Self::Single => false,
-            Self::Double => "\"\\$`".contains(letter),
+            Self::Double => "\"\\$`".contains(c),
         }
     }
 }
@@ -233,8 +233,8 @@ fn encloses(spans: &[Range<usize>], at: usize) -> bool {
     spans.get(next).is_some_and(|span| span.contains(&at))
 }
 
-fn is_separator(letter: char) -> bool {
-    letter.is_whitespace() || ";|&()<>".contains(letter)
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || ";|&()<>".contains(c)
 }
 
 /// Returns whether the separator at this offset ends a command. The `&` of `2>&1` does not.
@@ -246,11 +246,11 @@ fn ends_command(text: &str, at: usize) -> bool {
 
 fn find_unescaped(quote: char, text: &str) -> Option<usize> {
     let mut letters = text.char_indices();
-    while let Some((at, letter)) = letters.next() {
-        if letter == quote {
+    while let Some((at, c)) = letters.next() {
+        if c == quote {
             return Some(at);
         }
-        if letter == '\\' {
+        if c == '\\' {
             letters.next();
         }
     }

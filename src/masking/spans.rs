@@ -6,7 +6,7 @@ use std::ops::Range;
 pub(crate) type Secrets = Vec<Range<usize>>;
 
 /// Returns a text with one `***` in place of each run of secrets.
-pub(super) fn replace(text: &str, mut secrets: Secrets) -> String {
+pub(super) fn mask_spans(text: &str, mut secrets: Secrets) -> String {
     secrets.sort_by_key(|secret| secret.start);
 
     let mut shown = String::new();

@@ -12,14 +12,20 @@ use crate::masking::without_passwords;
 use crate::system::processes::Ended;
 
 /// Explains an outcome that the exit status alone does not.
-pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
+pub(crate) fn explain_outcome(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
     Some(match outcome {
         Outcome::Ended(_) | Outcome::Interrupted(_) => return None,
         Outcome::Lost(Loss::Revoked(revocation), ended) => {
-            format!("\"{key}\" was {revocation}; the job {}", how_stopped(ended))
+            format!(
+                "\"{key}\" was {revocation}; the job {}",
+                describe_stop(ended)
+            )
         }
         Outcome::Lost(loss, ended) => {
-            format!("\"{key}\" was lost: {loss}; the job {}", how_stopped(ended))
+            format!(
+                "\"{key}\" was lost: {loss}; the job {}",
+                describe_stop(ended)
+            )
         }
         Outcome::Timeout(ended) => format!(
             "the job under \"{key}\" took longer than {} and was stopped: {ended}",
@@ -35,7 +41,7 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
     })
 }
 
-fn how_stopped(ended: &Option<Ended>) -> String {
+fn describe_stop(ended: &Option<Ended>) -> String {
     match ended {
         Some(ended) => format!("was stopped: {ended}"),
         None => "could not be killed completely".to_owned(),
@@ -43,7 +49,7 @@ fn how_stopped(ended: &Option<Ended>) -> String {
 }
 
 /// Explains why a job that has exited with 0 is no success.
-pub(crate) fn cut_short(key: &Key) -> String {
+pub(crate) fn explain_cut_short(key: &Key) -> String {
     format!("the job under \"{key}\" was told to stop, so it does not count as done")
 }
 
@@ -63,14 +69,15 @@ mod tests {
     #[test]
     fn the_key_can_be_taken_out_of_each_form_of_reason() {
         let key = Key::from_store("report".to_owned());
-        let of = |outcome| why_ended(&key, Duration::from_secs(60), &outcome).expect("a reason");
+        let of =
+            |outcome| explain_outcome(&key, Duration::from_secs(60), &outcome).expect("a reason");
 
         for (reason, beginning) in [
             (of(Outcome::Lost(Loss::Late(None), None)), "lost: "),
             (of(Outcome::Timeout(Ended::Exited(1))), "the job took "),
             (of(Outcome::Unseen), "the job ended, "),
             (of(Outcome::Unproven(String::new())), "the lease could not "),
-            (cut_short(&key), "the job was told to stop, "),
+            (explain_cut_short(&key), "the job was told to stop, "),
         ] {
             assert!(reason.contains("\"report\""), "{reason}");
             let shown = without_key(&reason, &key);

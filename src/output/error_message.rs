@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::screen::width;
-use super::text::plain;
+use super::text::sanitize;
 
 /// The prefixes that identify an unquoted command after a colon at the end of advice, as in
 /// `do this: dblock init`.
@@ -47,7 +47,7 @@ impl<'a> ErrorMessage<'a> {
 
     /// Splits a line before its advice. That may be gone: a password without its closing quote is
     /// masked up to the end of the line.
-    pub(crate) fn ending_in(line: &'a str, advice: &'a str) -> Self {
+    pub(crate) fn from_line_and_advice(line: &'a str, advice: &'a str) -> Self {
         match line.strip_suffix(advice) {
             Some(problem) => Self::new(problem, advice),
             None => Self::new(line, ""),
@@ -59,11 +59,15 @@ impl<'a> ErrorMessage<'a> {
     ///
     /// A semicolon that comes from the user's `input` does not count.
     pub(crate) fn from_line(line: &'a str, input: &[String]) -> Self {
-        let semicolon = words(line)
+        let semicolon = unbreakable_words(line)
             .into_iter()
             .filter(|(_, word)| word.ends_with(';'))
             .map(|(start, word)| start + word.len() - 1)
-            .find(|&at| !input.iter().any(|text| continues(text, &line[at..])));
+            .find(|&at| {
+                !input
+                    .iter()
+                    .any(|text| continues_from_semicolon(text, &line[at..]))
+            });
         let (problem, advice) = line.split_at(semicolon.unwrap_or(line.len()));
         Self::new(problem, advice)
     }
@@ -76,9 +80,9 @@ impl<'a> ErrorMessage<'a> {
 
     /// Returns the lines for a terminal. Only a command or a single word can be wider than `columns`.
     pub(super) fn lines(&self, columns: usize) -> String {
-        let mut text = paragraph("dblock:", &plain(self.problem), columns);
+        let mut text = wrap_paragraph("dblock:", &sanitize(self.problem), columns);
 
-        let advice = plain(self.hint.as_deref().unwrap_or(self.advice));
+        let advice = sanitize(self.hint.as_deref().unwrap_or(self.advice));
         let advice = advice.trim_start_matches([';', ':', '.', ' ']);
         if !advice.is_empty() {
             text += &paragraph_and_command("hint:", advice, columns);
@@ -94,7 +98,7 @@ impl fmt::Display for ErrorMessage<'_> {
 }
 
 /// Returns whether `rest` begins with all that `text` has from one of its semicolons on.
-fn continues(text: &str, rest: &str) -> bool {
+fn continues_from_semicolon(text: &str, rest: &str) -> bool {
     text.match_indices("; ")
         .any(|(at, _)| rest.starts_with(&text[at..]))
 }
@@ -111,13 +115,13 @@ pub(super) fn lines_of_notice(message: &str, columns: usize) -> String {
 /// Wraps a text. A command at its end stays whole, on a line of its own.
 fn paragraph_and_command(label: &str, text: &str, columns: usize) -> String {
     match split_off_command(text) {
-        (sentence, "") => paragraph(label, sentence, columns),
-        (sentence, command) => format!("{} {command}\n", paragraph(label, sentence, columns)),
+        (sentence, "") => wrap_paragraph(label, sentence, columns),
+        (sentence, command) => format!("{} {command}\n", wrap_paragraph(label, sentence, columns)),
     }
 }
 
 /// Returns whether a text begins like a command, or like an entry of a crontab.
-fn is_to_be_copied(text: &str) -> bool {
+fn looks_like_command(text: &str) -> bool {
     let is_time_field =
         |word: &str| word.starts_with(|c: char| c.is_ascii_digit() || "*~".contains(c));
     let time_fields = text
@@ -131,26 +135,26 @@ fn is_to_be_copied(text: &str) -> bool {
     time_fields.count() >= 3
         || text.starts_with('@')
         || after_dblock.is_some_and(|word| SUBCOMMANDS.contains(&word))
-        || COMMANDS.iter().any(|it| text.starts_with(it))
+        || COMMANDS.iter().any(|prefix| text.starts_with(prefix))
 }
 
 /// Splits `do this: dblock init` after its colon. The second part is empty if there is no command.
 fn split_off_command(advice: &str) -> (&str, &str) {
-    let first_colon = words(advice)
+    let first_colon = unbreakable_words(advice)
         .into_iter()
         .filter(|(_, word)| word.ends_with(':'))
         .map(|(start, word)| start + word.len() - 1)
-        .find(|colon| is_to_be_copied(advice[colon + 1..].trim_start()));
+        .find(|colon| looks_like_command(advice[colon + 1..].trim_start()));
     match first_colon {
         Some(colon) => advice.split_at(colon + 1),
         None => (advice, ""),
     }
 }
 
-fn paragraph(label: &str, text: &str, columns: usize) -> String {
+fn wrap_paragraph(label: &str, text: &str, columns: usize) -> String {
     let mut lines = String::new();
     let mut line = label.to_owned();
-    for (_, word) in words(text) {
+    for (_, word) in unbreakable_words(text) {
         if line != label && width(&line) + 1 + width(word) > columns {
             lines += &std::mem::replace(&mut line, " ".to_owned());
             lines.push('\n');
@@ -162,7 +166,7 @@ fn paragraph(label: &str, text: &str, columns: usize) -> String {
 
 /// Returns the words with their offsets. What a person would copy counts as one word: a text in quotes,
 /// or a setting such as `url = "…"`.
-fn words(text: &str) -> Vec<(usize, &str)> {
+fn unbreakable_words(text: &str) -> Vec<(usize, &str)> {
     const QUOTES: [char; 2] = ['\'', '"'];
 
     let mut words = Vec::new();

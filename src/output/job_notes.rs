@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::console::Console;
-use super::text::{exactly, rough};
+use super::text::{format_duration, format_exact_duration};
 use crate::job::supervisor::{Note, Survivors};
 use crate::lock::Key;
 use crate::system::signals;
 
 impl Console {
     /// Reports the remaining processes of a job.
-    pub(crate) fn survivors(self, key: &Key, why: Survivors, pids: &[i32]) {
+    pub(crate) fn report_survivors(self, key: &Key, why: Survivors, pids: &[i32]) {
         if pids.is_empty() {
             return;
         }
@@ -28,7 +28,7 @@ impl Console {
     }
 
     /// Prints a note of the supervisor.
-    pub(crate) fn note(self, key: &Key, note: &Note) {
+    pub(crate) fn print_note(self, key: &Key, note: &Note) {
         let is_warning = match note {
             Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => false,
             // Trouble that may be transient is not worth an email.
@@ -38,7 +38,7 @@ impl Console {
             }
         };
 
-        let line = sentence(key, note);
+        let line = describe_note(key, note);
         if is_warning {
             self.warn(&line);
         } else {
@@ -47,13 +47,13 @@ impl Console {
     }
 }
 
-fn sentence(key: &Key, note: &Note) -> String {
+fn describe_note(key: &Key, note: &Note) -> String {
     match note {
-        Note::Renewed(took) => format!("\"{key}\" renewed in {}", exactly(*took)),
+        Note::Renewed(took) => format!("\"{key}\" renewed in {}", format_exact_duration(*took)),
         Note::RenewalFailed(why) => format!("renewing \"{key}\" failed: {why}"),
         Note::RenewalsFailing(why, left) => format!(
             "cannot renew \"{key}\", still trying; the job will be stopped in {}: {why}",
-            rough(*left)
+            format_duration(*left)
         ),
         Note::Recovered => format!("renewing \"{key}\" is working again"),
         Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
@@ -74,7 +74,7 @@ fn sentence(key: &Key, note: &Note) -> String {
         ),
         Note::NotReleased(why, left) => format!(
             "warning: \"{key}\" could not be released and expires in {}: {why}",
-            rough(*left)
+            format_duration(*left)
         ),
         Note::Unconfirmed(why) => format!(
             "warning: after a failover, another host may repeat the job under \"{key}\": {why}"

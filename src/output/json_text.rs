@@ -5,8 +5,8 @@ use serde::Serialize;
 use super::text::is_hidden;
 
 /// Returns `value` as indented JSON with a final newline.
-pub(crate) fn json(value: &impl Serialize) -> serde_json::Result<String> {
-    serde_json::to_string_pretty(value).map(|text| visible(text) + "\n")
+pub(crate) fn pretty_json(value: &impl Serialize) -> serde_json::Result<String> {
+    serde_json::to_string_pretty(value).map(|text| escape_unprintable(text) + "\n")
 }
 
 /// A JSON array that is written one element at a time, formatted like [`json`].
@@ -17,50 +17,50 @@ pub(crate) struct JsonArray {
 
 impl JsonArray {
     /// Returns the text of the next element, with the separator before it.
-    pub(crate) fn element(&mut self, value: &impl Serialize) -> serde_json::Result<String> {
+    pub(crate) fn format_element(&mut self, value: &impl Serialize) -> serde_json::Result<String> {
         let before = if self.begun { "," } else { "[" };
         self.begun = true;
         // JSON strings never contain a raw newline.
-        let text = visible(serde_json::to_string_pretty(value)?).replace('\n', "\n  ");
+        let text = escape_unprintable(serde_json::to_string_pretty(value)?).replace('\n', "\n  ");
         Ok(format!("{before}\n  {text}"))
     }
 
     /// Returns the end of the array.
-    pub(crate) fn end(self) -> String {
+    pub(crate) fn closing_text(self) -> String {
         String::from(if self.begun { "\n]\n" } else { "[]\n" })
     }
 }
 
 /// Returns `value` as a single line of JSON.
 pub(crate) fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
-    serde_json::to_string(value).map(|text| visible(text) + "\n")
+    serde_json::to_string(value).map(|text| escape_unprintable(text) + "\n")
 }
 
 /// Escapes the characters in a JSON text that [`plain`](super::text::plain) would not print. The value
 /// stays the same.
-fn visible(json: String) -> String {
-    if json.chars().all(is_shown) {
+fn escape_unprintable(json: String) -> String {
+    if json.chars().all(is_printable) {
         return json;
     }
 
     let mut text = String::with_capacity(json.len());
-    for letter in json.chars() {
-        if is_shown(letter) {
-            text.push(letter);
+    for c in json.chars() {
+        if is_printable(c) {
+            text.push(c);
             continue;
         }
-        for unit in letter.encode_utf16(&mut [0; 2]) {
+        for unit in c.encode_utf16(&mut [0; 2]) {
             text.push_str(&format!("\\u{unit:04x}"));
         }
     }
     text
 }
 
-fn is_shown(letter: char) -> bool {
-    match letter {
+fn is_printable(c: char) -> bool {
+    match c {
         '\n' => true,
         '\u{2028}' | '\u{2029}' => false,
-        _ => !letter.is_control() && !is_hidden(letter),
+        _ => !c.is_control() && !is_hidden(c),
     }
 }
 
@@ -73,10 +73,12 @@ mod tests {
         for elements in [&[][..], &["a"], &["a\nb", "c"]] {
             let rows: Vec<_> = elements.iter().map(|text| [text, "x"]).collect();
             let mut array = JsonArray::default();
-            let parts = rows.iter().map(|row| array.element(row).expect("JSON"));
+            let parts = rows
+                .iter()
+                .map(|row| array.format_element(row).expect("JSON"));
             let mut text: String = parts.collect();
-            text += &array.end();
-            assert_eq!(text, json(&rows).expect("JSON"));
+            text += &array.closing_text();
+            assert_eq!(text, pretty_json(&rows).expect("JSON"));
         }
     }
 
@@ -84,9 +86,9 @@ mod tests {
     fn escaped_json_keeps_its_meaning() {
         let value = ["a\u{9b}\u{202e}\u{7f}\u{e0041}é", "b\nc"];
         for text in [
-            json(&value),
+            pretty_json(&value),
             json_line(&value),
-            JsonArray::default().element(&value),
+            JsonArray::default().format_element(&value),
         ] {
             let text = text.expect("JSON");
             assert!(
@@ -98,7 +100,7 @@ mod tests {
                 "{text}"
             );
         }
-        let text = json(&value).expect("JSON");
+        let text = pretty_json(&value).expect("JSON");
         let read: Vec<String> = serde_json::from_str(&text).expect("JSON");
         assert_eq!(read, value);
     }

@@ -14,13 +14,17 @@ pub(crate) mod table;
 pub(crate) mod text;
 
 pub(crate) use console::{
-    Console, JsonLog, ProgressLine, ask, can_ask, confirm, deliver, explain, is_interactive,
-    list_item, log_as_json, paragraph, print,
+    Console, JsonLog, ProgressLine, ask, can_ask, confirm, is_interactive, log_as_json, print,
+    print_list_item, print_or_fail, print_paragraph, print_to_stderr,
 };
 pub(crate) use error_message::ErrorMessage;
-pub(crate) use json_text::{JsonArray, json, json_line};
+pub(crate) use json_text::{JsonArray, json_line, pretty_json};
 pub(crate) use screen::Screen;
-pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped};
-pub(crate) use store_options::{store_options, suggest_with};
-pub(crate) use suggester::{RunLine, Suggester, duration_word, on_key};
-pub(crate) use text::{after, exactly, now_in_rfc3339, plain, rough};
+pub(crate) use sentences::{
+    describe_removed_lease, explain_busy, explain_not_run, explain_not_run_yet, explain_skip,
+};
+pub(crate) use store_options::{set_store_options, store_options};
+pub(crate) use suggester::{RunLine, Suggester, command_for_key, format_duration_option};
+pub(crate) use text::{
+    format_duration, format_exact_duration, format_time_from_now, now_in_rfc3339, sanitize,
+};

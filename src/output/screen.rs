@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 use anstyle::{AnsiColor, Style};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use super::text::plain;
+use super::text::sanitize;
 
 /// The terminal on standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,11 +18,11 @@ pub(crate) struct Screen {
 
 impl Screen {
     /// Returns the terminal on standard output, if there is one.
-    pub(crate) fn of_stdout(color: bool) -> Option<Self> {
+    pub(crate) fn from_stdout(color: bool) -> Option<Self> {
         if !io::stdout().is_terminal() {
             return None;
         }
-        let (width, height) = size(&io::stdout());
+        let (width, height) = terminal_size(&io::stdout());
         Some(Self {
             width,
             height,
@@ -32,7 +32,7 @@ impl Screen {
 }
 
 /// Returns the width and height of a terminal, or 80 by 24 if it does not report them.
-pub(crate) fn size(terminal: &impl AsFd) -> (usize, usize) {
+pub(crate) fn terminal_size(terminal: &impl AsFd) -> (usize, usize) {
     match terminal_size::terminal_size_of(terminal) {
         Some((width, height)) => (width.0.into(), height.0.into()),
         None => (80, 24),
@@ -99,8 +99,8 @@ pub(crate) fn shortened(text: &str, columns: usize) -> String {
     }
 
     let mut used = 0;
-    let kept = text.chars().take_while(|letter| {
-        used += letter.width().unwrap_or(0);
+    let kept = text.chars().take_while(|c| {
+        used += c.width().unwrap_or(0);
         used <= columns.saturating_sub(1)
     });
     kept.chain(['…']).collect()
@@ -133,9 +133,9 @@ pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
 }
 
 /// Quotes a line of a job's output behind a margin and a bar, wrapped to the screen.
-pub(crate) fn quoted(line: &str, margin: usize, screen: Option<Screen>) -> String {
+pub(crate) fn quote_output_line(line: &str, margin: usize, screen: Option<Screen>) -> String {
     let room = max_width(screen).saturating_sub(margin + 2).max(10);
-    wrapped(&plain(line), room, 2)
+    wrapped(&sanitize(line), room, 2)
         .into_iter()
         .map(|part| format!("{:margin$}| {part}\n", ""))
         .collect()
@@ -188,10 +188,10 @@ mod tests {
         };
         let line = "no connection to the warehouse";
         assert_eq!(
-            quoted(line, 2, Some(narrow)),
+            quote_output_line(line, 2, Some(narrow)),
             "  | no connection\n  |   to the\n  |   warehouse\n"
         );
-        assert_eq!(quoted(line, 2, None), format!("  | {line}\n"));
+        assert_eq!(quote_output_line(line, 2, None), format!("  | {line}\n"));
     }
 
     #[test]

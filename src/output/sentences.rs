@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::suggester::on_key;
-use super::text::{after, moment_in_zone, plain, rough};
-use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
+use super::suggester::command_for_key;
+use super::text::{format_duration, format_time_from_now, format_time_with_zone, sanitize};
+use crate::lock::{Claimant, Holder, HolderDisplay, Key, Kind, State, Waiter, foremost};
 use crate::masking::shown_command;
 use crate::records::journal::Missed;
 use crate::records::repeats::Restart;
@@ -15,7 +15,7 @@ use crate::system::clock;
 use crate::system::moment::HostTime;
 
 /// Explains why this host does not run a scheduled job.
-pub(crate) fn skipped(
+pub(crate) fn explain_skip(
     key: &Key,
     start: &ScheduledStart,
     skip_reason: &SkipReason,
@@ -24,13 +24,13 @@ pub(crate) fn skipped(
     match skip_reason {
         SkipReason::Done { host, ago, next_in } => {
             let now = clock::host_time();
-            let ended = moment_in_zone(now - *ago, now);
+            let ended = format_time_with_zone(now - *ago, now);
             let next = match start.every {
-                Every::Calendar(_) => moment_in_zone(start.next, now),
-                Every::Interval(length) => format!(
+                Every::Calendar(_) => format_time_with_zone(start.next, now),
+                Every::Interval(interval) => format!(
                     "{} (it runs if started after {})",
-                    after(*next_in),
-                    after(next_in.saturating_sub(length / 2))
+                    format_time_from_now(*next_in),
+                    format_time_from_now(next_in.saturating_sub(interval / 2))
                 ),
             };
             format!(
@@ -38,23 +38,23 @@ pub(crate) fn skipped(
                  --every to run it now"
             )
         }
-        SkipReason::Running => held_by(key, holders),
-        SkipReason::Overrun => not_run(key, start, &held_by(key, holders)),
+        SkipReason::Running => explain_busy(key, holders),
+        SkipReason::Overrun => explain_not_run(key, start, &explain_busy(key, holders)),
         SkipReason::OutOfTries(count) => {
             let why =
                 format!("it has used up its tries ({count}); leave out --tries to run it now");
-            not_run(key, start, &why)
+            explain_not_run(key, start, &why)
         }
         SkipReason::AlreadyStarted { host } => {
             let why = format!(
                 "it was already started on {host}, and has --at-most-once; see '{}'",
-                on_key("status", key)
+                command_for_key("status", key)
             );
-            not_run(key, start, &why)
+            explain_not_run(key, start, &why)
         }
         SkipReason::TooLate => {
             let why = "it is later than --wait allows; add --trigger manual to run it now";
-            not_run(key, start, why)
+            explain_not_run(key, start, why)
         }
         SkipReason::Resolved { by } => {
             format!("\"{key}\" was resolved by {by}; leave out --every to run it now")
@@ -63,26 +63,26 @@ pub(crate) fn skipped(
 }
 
 /// Reports that this host has given up on a due time.
-pub(crate) fn not_run(key: &Key, start: &ScheduledStart, why: &str) -> String {
-    let at = moment_in_zone(start.due_at, clock::host_time());
+pub(crate) fn explain_not_run(key: &Key, start: &ScheduledStart, why: &str) -> String {
+    let at = format_time_with_zone(start.due_at, clock::host_time());
     format!("\"{key}\" was due at {at} and did not run here: {why}")
 }
 
 /// Reports that a scheduled job is still waiting for the store.
-pub(crate) fn not_run_yet(key: &Key, start: &ScheduledStart, error: &StoreError) -> String {
-    let at = moment_in_zone(start.due_at, clock::host_time());
+pub(crate) fn explain_not_run_yet(key: &Key, start: &ScheduledStart, error: &StoreError) -> String {
+    let at = format_time_with_zone(start.due_at, clock::host_time());
     format!("\"{key}\" was due at {at} and is still waiting for the store: {error}")
 }
 
 /// Describes a due time whose job was started again.
-pub(crate) fn restart(restart: &Restart, now: HostTime) -> String {
-    let due = moment_in_zone(restart.due, now);
-    let from = on_host(restart.from.as_deref());
-    let to = on_host(restart.to.as_deref());
+pub(crate) fn describe_restart(restart: &Restart, now: HostTime) -> String {
+    let due = format_time_with_zone(restart.due, now);
+    let from = on_host_phrase(restart.from.as_deref());
+    let to = on_host_phrase(restart.to.as_deref());
     format!("the run due at {due} was interrupted{from}, and started again{to}")
 }
 
-fn on_host(host: Option<&str>) -> String {
+fn on_host_phrase(host: Option<&str>) -> String {
     match host {
         Some(host) => format!(" on {host}"),
         None => String::new(),
@@ -90,11 +90,11 @@ fn on_host(host: Option<&str>) -> String {
 }
 
 /// Explains why `--once` or `--order` does not run a job.
-pub(crate) fn marked(mark: &Mark) -> String {
+pub(crate) fn explain_mark(mark: &Mark) -> String {
     let key = &mark.key;
-    let who = mark.setter.as_process();
-    let ago = rough(mark.age);
-    let note = note(&mark.setter);
+    let who = mark.setter.describe_process();
+    let ago = format_duration(mark.age);
+    let note = note_suffix(&mark.setter);
 
     match mark.kind {
         MarkKind::Done => format!("\"{key}\" was done {ago} ago by {who}{note}"),
@@ -106,18 +106,18 @@ pub(crate) fn marked(mark: &Mark) -> String {
 }
 
 /// Explains why a key is busy. `holders` are the rows that prevent a grant.
-pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
+pub(crate) fn explain_busy(key: &Key, holders: &[Holder]) -> String {
     let Some(row) = foremost(holders) else {
         return format!("\"{key}\" was held until a moment ago");
     };
 
-    let who = Who(row);
-    let note = note(&row.claimant);
+    let who = HolderDisplay(row);
+    let note = note_suffix(&row.claimant);
     let slots = row.slots;
-    let held = rough(row.held);
-    let left = rough(row.remaining);
+    let held = format_duration(row.held);
+    let left = format_duration(row.remaining);
     let by = format!("for {held} by {who}");
-    let health = lease_health(row);
+    let health = describe_lease_health(row);
     let closed = format!("is closed for another {left}");
 
     let state = match row.state {
@@ -150,23 +150,23 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     format!("\"{key}\" {state}{note}")
 }
 
-fn lease_health(row: &Holder) -> String {
+fn describe_lease_health(row: &Holder) -> String {
     match (row.state, row.kind) {
         (State::Expired, _) => "but the lease has expired".to_owned(),
         (_, Kind::Run) => {
-            let silent = rough(row.silent());
+            let silent = format_duration(row.time_since_renewal());
             let command = shown_command(&row.claimant.command);
             format!("alive {silent} ago, running {command}")
         }
         // Nothing renews a lease that is held by hand, so only its end matters.
-        (_, Kind::Acquire | Kind::Block) => format!("{} left", rough(row.remaining)),
+        (_, Kind::Acquire | Kind::Block) => format!("{} left", format_duration(row.remaining)),
     }
 }
 
-/// The short form of [`held_by`], for a sentence that already names the key.
-pub(crate) fn obstacle(row: &Holder) -> String {
+/// The short form of [`explain_busy`], for a sentence that already names the key.
+pub(crate) fn describe_obstacle(row: &Holder) -> String {
     let host = &row.claimant.host;
-    let held = rough(row.held);
+    let held = format_duration(row.held);
     match row.state {
         State::Held | State::Revoked => format!("held by {host} for {held}"),
         State::Expired => format!("the lease held by {host} has expired"),
@@ -175,17 +175,17 @@ pub(crate) fn obstacle(row: &Holder) -> String {
     }
 }
 
-/// The form of [`held_by`] for rows that were read some time `ago`. It gives times of day instead
+/// The form of [`explain_busy`] for rows that were read some time `ago`. It gives times of day instead
 /// of ages, because the ages have grown since, or the key has another holder.
-pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String {
+pub(crate) fn explain_busy_as_last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String {
     let Some(row) = foremost(holders) else {
-        return held_by(key, holders);
+        return explain_busy(key, holders);
     };
 
-    let who = Who(row);
+    let who = HolderDisplay(row);
     let now = clock::host_time();
-    let since = moment_in_zone(now - ago - row.held, now);
-    let end = moment_in_zone(now - ago + row.remaining, now);
+    let since = format_time_with_zone(now - ago - row.held, now);
+    let end = format_time_with_zone(now - ago + row.remaining, now);
 
     let state = match row.state {
         _ if row.is_settling() => format!("unavailable until {end}"),
@@ -200,13 +200,13 @@ pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String 
         State::Blocked => format!("blocked by {who} until {end}"),
     };
 
-    let ago = rough(ago);
-    let note = note(&row.claimant);
+    let ago = format_duration(ago);
+    let note = note_suffix(&row.claimant);
     format!("\"{key}\", as last seen {ago} ago, was {state}{note}")
 }
 
 /// Adds a waiter's position in the queue to the `obstacle` that it is waiting for.
-pub(crate) fn waiting(obstacle: &str, place: Option<Place>) -> String {
+pub(crate) fn with_queue_position(obstacle: &str, place: Option<Place>) -> String {
     match place {
         Some(Place { ahead, waiting }) => {
             let position = ahead + 1;
@@ -218,7 +218,7 @@ pub(crate) fn waiting(obstacle: &str, place: Option<Place>) -> String {
 }
 
 /// Names the next holder of a key, given the first waiter.
-pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
+pub(crate) fn describe_successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
     let is_blocked = rows
         .iter()
         .any(|row| row.state == State::Blocked && row.grant.key == *key);
@@ -234,25 +234,29 @@ pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> St
 }
 
 /// Describes a lease that is being removed, in enough detail to identify it later.
-pub(crate) fn identify(row: &Holder) -> String {
+pub(crate) fn describe_removed_lease(row: &Holder) -> String {
     let grant = &row.grant;
-    let held = rough(row.held);
-    let note = note(&row.claimant);
+    let held = format_duration(row.held);
+    let note = note_suffix(&row.claimant);
 
-    let mut text = format!("\"{}\" of {}, granted {held} ago", grant.key, Who(row));
+    let mut text = format!(
+        "\"{}\" of {}, granted {held} ago",
+        grant.key,
+        HolderDisplay(row)
+    );
     if !row.claimant.command.is_empty() {
         text += &format!(", running {}", shown_command(&row.claimant.command));
     }
     text += &format!("{note}, owner {}, token {}", grant.owner, grant.token);
-    plain(&text)
+    sanitize(&text)
 }
 
-pub(crate) fn at_host(who: &Claimant) -> String {
+pub(crate) fn user_at_host(who: &Claimant) -> String {
     format!("{}@{}", who.user, who.host)
 }
 
 /// Returns ` (the holder's note)`, or nothing.
-pub(crate) fn note(who: &Claimant) -> String {
+pub(crate) fn note_suffix(who: &Claimant) -> String {
     match &who.note {
         Some(note) => format!(" ({note})"),
         None => String::new(),
@@ -260,14 +264,14 @@ pub(crate) fn note(who: &Claimant) -> String {
 }
 
 /// Returns the time of day at which a row's state ends.
-pub(crate) fn end_of(row: &Holder, now: HostTime) -> String {
-    moment_in_zone(now + row.remaining, now)
+pub(crate) fn format_end_time(row: &Holder, now: HostTime) -> String {
+    format_time_with_zone(now + row.remaining, now)
 }
 
 /// Returns `at TIME`, or `at 3 due times from TIME to TIME`.
-pub(crate) fn missed_times(missed: Missed, now: HostTime) -> String {
-    let first = moment_in_zone(missed.first, now);
-    let last = moment_in_zone(missed.last, now);
+pub(crate) fn format_missed_times(missed: Missed, now: HostTime) -> String {
+    let first = format_time_with_zone(missed.first, now);
+    let last = format_time_with_zone(missed.last, now);
     match missed.count {
         1 => format!("at {first}"),
         count if count == MISSED_MAX as u64 => {
@@ -278,9 +282,9 @@ pub(crate) fn missed_times(missed: Missed, now: HostTime) -> String {
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(crate) fn frequency(schedule: &ScheduleState) -> String {
+pub(crate) fn format_frequency(schedule: &ScheduleState) -> String {
     match &schedule.job.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
-        None => format!("every {}", rough(schedule.job.interval())),
+        None => format!("every {}", format_duration(schedule.job.interval())),
     }
 }

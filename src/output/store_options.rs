@@ -15,8 +15,8 @@ use crate::masking::has_password;
 static STORE_OPTIONS: OnceLock<String> = OnceLock::new();
 
 /// Makes all suggestions repeat the connection options of this command.
-pub(crate) fn suggest_with(args: &StoreArgs) {
-    STORE_OPTIONS.get_or_init(|| spelled_out(args));
+pub(crate) fn set_store_options(args: &StoreArgs) {
+    STORE_OPTIONS.get_or_init(|| format_options(args));
 }
 
 /// Returns the options that select the store, each after a space.
@@ -24,7 +24,7 @@ pub(crate) fn store_options() -> &'static str {
     STORE_OPTIONS.get().map_or("", String::as_str)
 }
 
-fn spelled_out(args: &StoreArgs) -> String {
+fn format_options(args: &StoreArgs) -> String {
     let files = [
         ("config", &args.config),
         ("defaults-file", &args.defaults_file),
@@ -34,10 +34,10 @@ fn spelled_out(args: &StoreArgs) -> String {
         ("ssl-key", &args.ssl_key),
         ("server-public-key-path", &args.server_public_key_path),
     ]
-    .map(|(name, path)| (name, path.as_deref().map(absolute)));
+    .map(|(name, path)| (name, path.as_deref().map(absolute_path)));
     let mode = args.ssl_mode.and_then(|mode| mode.to_possible_value());
     let values = [
-        ("url", args.url.as_deref().map(url)),
+        ("url", args.url.as_deref().map(url_for_suggestion)),
         ("defaults-group-suffix", args.defaults_group_suffix.clone()),
         ("ssl-mode", mode.map(|mode| mode.get_name().to_owned())),
     ];
@@ -58,17 +58,17 @@ fn spelled_out(args: &StoreArgs) -> String {
 }
 
 /// Returns a URL that is valid in any directory. One with a password becomes a placeholder.
-fn url(given: &OsStr) -> String {
+fn url_for_suggestion(given: &OsStr) -> String {
     let given = given.to_string_lossy();
     match given.strip_prefix("sqlite:") {
-        Some(path) => format!("sqlite:{}", absolute(Path::new(path))),
+        Some(path) => format!("sqlite:{}", absolute_path(Path::new(path))),
         None if has_password(&given) => "URL".to_owned(),
         None => given.into_owned(),
     }
 }
 
 /// Returns a path that is valid in any directory.
-fn absolute(path: &Path) -> String {
+fn absolute_path(path: &Path) -> String {
     let is_in_home = path.starts_with("~") || path.starts_with("$HOME");
     if path.is_relative()
         && !is_in_home
@@ -85,7 +85,13 @@ mod tests {
 
     #[test]
     fn a_url_is_repeated_only_without_a_password() {
-        assert_eq!(url("mysql://jobs@db/ops".as_ref()), "mysql://jobs@db/ops");
-        assert_eq!(url("mysql://jobs:s3cret@db/ops".as_ref()), "URL");
+        assert_eq!(
+            url_for_suggestion("mysql://jobs@db/ops".as_ref()),
+            "mysql://jobs@db/ops"
+        );
+        assert_eq!(
+            url_for_suggestion("mysql://jobs:s3cret@db/ops".as_ref()),
+            "URL"
+        );
     }
 }

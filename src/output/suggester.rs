@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::store_options::store_options;
-use super::text::{plain, shell_word};
+use super::text::{sanitize, shell_word};
 use crate::crontab::has_dated_release;
 use crate::lock::Key;
 use crate::records::RunDetails;
@@ -31,7 +31,7 @@ impl Suggester {
     }
 
     /// Returns a command of dblock that takes a key.
-    pub(crate) fn on_key(self, command: &str, key: &Key) -> String {
+    pub(crate) fn command_for_key(self, command: &str, key: &Key) -> String {
         let option = if is_like_an_option(key) { "--key=" } else { "" };
         let key = shell_word(key.as_str());
         self.command(&format!("{command} {option}{key}"))
@@ -39,9 +39,9 @@ impl Suggester {
 
     /// Returns the command that runs a job under its key, if the job can be printed as it is, and
     /// will still be the right one when it is pasted.
-    pub(crate) fn run_line(self, key: &Key, line: &RunLine<'_>) -> Option<String> {
+    pub(crate) fn run_command(self, key: &Key, line: &RunLine<'_>) -> Option<String> {
         let RunLine { job, details, .. } = *line;
-        if plain(job) != job {
+        if sanitize(job) != job {
             return None;
         }
         // A fix comes with a new release, and this command would run the old one again.
@@ -49,7 +49,12 @@ impl Suggester {
             return None;
         }
 
-        let job = Vec::from_iter(shell::words(job).iter().map(|word| shell_word(word))).join(" ");
+        let job = Vec::from_iter(
+            shell::split_quoted_words(job)
+                .iter()
+                .map(|word| shell_word(word)),
+        )
+        .join(" ");
         let directory = shell_word(line.directory);
         let zone = match &details.zone {
             Some(zone) => format!("TZ={} ", shell_word(zone)),
@@ -92,11 +97,11 @@ impl RunLine<'_> {
 
         let every = match every {
             Every::Calendar(calendar) => calendar.to_string(),
-            Every::Interval(length) => duration_word(*length),
+            Every::Interval(interval) => format_duration_option(*interval),
         };
         let mut options = vec!["--every".to_owned(), every];
         if let Some(grace) = grace {
-            options.extend(["--grace".to_owned(), duration_word(*grace)]);
+            options.extend(["--grace".to_owned(), format_duration_option(*grace)]);
         }
         if self.may_start_twice || !self.details.has_at_most_once() {
             options.extend(["--trigger", "manual"].map(str::to_owned));
@@ -107,13 +112,13 @@ impl RunLine<'_> {
 }
 
 /// [`Suggester::on_key`] for the store that this command uses.
-pub(crate) fn on_key(command: &str, key: &Key) -> String {
-    Suggester::current().on_key(command, key)
+pub(crate) fn command_for_key(command: &str, key: &Key) -> String {
+    Suggester::current().command_for_key(command, key)
 }
 
 /// Returns a length of time as the value of an option.
-pub(crate) fn duration_word(length: Duration) -> String {
-    let millis = length.as_millis();
+pub(crate) fn format_duration_option(duration: Duration) -> String {
+    let millis = duration.as_millis();
     let units = [
         (86_400_000, "d"),
         (3_600_000, "h"),

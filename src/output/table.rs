@@ -7,11 +7,11 @@ use comfy_table::presets::NOTHING;
 use comfy_table::{ColumnConstraint, ContentArrangement, Row};
 
 use super::screen::{Screen, Tone, max_width, shortened, width};
-use super::text::{plain, zone};
+use super::text::{sanitize, zone_name};
 use crate::system::moment::HostTime;
 
 /// A value for `narrowest`: the column is truncated only as a last resort.
-pub(crate) const WHOLE: usize = usize::MAX;
+pub(crate) const KEEP_WHOLE: usize = usize::MAX;
 
 /// Space between two columns.
 pub(crate) const GAP: usize = 2;
@@ -36,8 +36,8 @@ pub(crate) fn column(header: &str, narrowest: usize, rank: u8) -> TableColumn {
 
 impl TableColumn {
     /// Adds the reader's time zone to the header.
-    pub(crate) fn in_zone(mut self, now: HostTime) -> Self {
-        self.header += &format!(" ({})", zone(now));
+    pub(crate) fn with_zone_in_header(mut self, now: HostTime) -> Self {
+        self.header += &format!(" ({})", zone_name(now));
         self
     }
 
@@ -58,14 +58,14 @@ pub(crate) fn table<C: IntoIterator<Item = String>>(
     let mut grid = Vec::new();
     let mut tails = Vec::new();
     for (cells, tone) in rows {
-        let mut cells: Vec<_> = cells.into_iter().map(|cell| plain(&cell)).collect();
+        let mut cells: Vec<_> = cells.into_iter().map(|cell| sanitize(&cell)).collect();
         let is_short = cells.len() < columns.len();
         let tail = if is_short { cells.pop() } else { None };
         tails.push((tail, tone));
         grid.push(cells);
     }
 
-    let (shown, lines) = aligned(columns, &grid, screen);
+    let (shown, lines) = align_columns(columns, &grid, screen);
     let header = lines.first().map_or("", |line| line.trim_end());
     let layout = Layout {
         columns,
@@ -83,7 +83,9 @@ pub(crate) fn table<C: IntoIterator<Item = String>>(
     for ((line, cells), (tail, tone)) in lines.iter().skip(1).zip(&grid).zip(tails) {
         let mut line = line.trim_end().to_owned();
         if let Some(tail) = tail {
-            let start = layout.start(cells.len()).unwrap_or(table_width + GAP);
+            let start = layout
+                .column_start(cells.len())
+                .unwrap_or(table_width + GAP);
             let padding = start.saturating_sub(width(&line)).max(1);
             line += &" ".repeat(padding);
             line += &tail;
@@ -111,7 +113,7 @@ struct Layout<'a> {
 impl Layout<'_> {
     /// Returns where a column starts on the screen or, if it is hidden, where the next visible
     /// column starts.
-    fn start(&self, column: usize) -> Option<usize> {
+    fn column_start(&self, column: usize) -> Option<usize> {
         let mut byte = 0;
         for &index in &self.shown {
             let name = &self.columns[index].header;
@@ -129,14 +131,14 @@ impl Layout<'_> {
     }
 
     fn first_byte(&self, line: &str, column: usize) -> usize {
-        self.start(column)
-            .and_then(|start| offset(line, start))
+        self.column_start(column)
+            .and_then(|start| byte_offset_at_width(line, start))
             .unwrap_or(line.len())
     }
 }
 
 /// Returns the indexes of the columns that fit, and the lines, header first.
-fn aligned(
+fn align_columns(
     columns: &[TableColumn],
     grid: &[Vec<String>],
     screen: Option<Screen>,
@@ -181,7 +183,7 @@ fn aligned(
     }
 
     for (column, &index) in table.column_iter_mut().zip(&shown) {
-        if columns[index].narrowest == WHOLE && fits(&shown) {
+        if columns[index].narrowest == KEEP_WHOLE && fits(&shown) {
             column.set_constraint(ColumnConstraint::ContentWidth);
         }
         column.set_padding((0, GAP as u16));
@@ -195,7 +197,7 @@ fn aligned(
 }
 
 /// Returns the byte at which a line has filled this many columns of the terminal.
-fn offset(line: &str, columns: usize) -> Option<usize> {
+fn byte_offset_at_width(line: &str, columns: usize) -> Option<usize> {
     line.char_indices()
         .map(|(byte, _)| byte)
         .find(|&byte| width(&line[..byte]) >= columns)

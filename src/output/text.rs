@@ -11,19 +11,19 @@ use crate::system::shell::quote_for_any_shell;
 
 /// Formats a duration for people: its two largest units, down to seconds, or
 /// milliseconds if it is shorter.
-pub(crate) fn rough(length: Duration) -> String {
-    let seconds = length.as_secs();
+pub(crate) fn format_duration(duration: Duration) -> String {
+    let seconds = duration.as_secs();
     match seconds {
-        0 if length.as_millis() > 0 => format!("{}ms", length.as_millis()),
+        0 if duration.as_millis() > 0 => format!("{}ms", duration.as_millis()),
         0..60 => format!("{seconds}s"),
-        60..3600 => two_units(seconds / 60, "m", seconds % 60, "s"),
-        3600..86_400 => two_units(seconds / 3600, "h", seconds / 60 % 60, "m"),
-        _ => two_units(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
+        60..3600 => format_two_units(seconds / 60, "m", seconds % 60, "s"),
+        3600..86_400 => format_two_units(seconds / 3600, "h", seconds / 60 % 60, "m"),
+        _ => format_two_units(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
     }
 }
 
 /// Returns `2m 5s`, or `2m` instead of `2m 0s`.
-fn two_units(large: u64, unit: &str, small: u64, subunit: &str) -> String {
+fn format_two_units(large: u64, unit: &str, small: u64, subunit: &str) -> String {
     match small {
         0 => format!("{large}{unit}"),
         _ => format!("{large}{unit} {small}{subunit}"),
@@ -32,23 +32,23 @@ fn two_units(large: u64, unit: &str, small: u64, subunit: &str) -> String {
 
 /// Formats a time for a table whose header names the reader's [`zone`]: with the day if
 /// that is not today, and with its own zone if the clocks were changed in between.
-pub(crate) fn moment(at: impl AnyTime, now: impl AnyTime) -> String {
-    at_clock(at, now, false)
+pub(crate) fn format_time(at: impl AnyTime, now: impl AnyTime) -> String {
+    format_clock_time(at, now, false)
 }
 
 /// Formats a time like [`moment`], with its zone, for a sentence.
-pub(crate) fn moment_in_zone(at: impl AnyTime, now: impl AnyTime) -> String {
-    at_clock(at, now, true)
+pub(crate) fn format_time_with_zone(at: impl AnyTime, now: impl AnyTime) -> String {
+    format_clock_time(at, now, true)
 }
 
 /// Formats the time this far from now, with its zone, for a sentence.
-pub(crate) fn after(length: Duration) -> String {
+pub(crate) fn format_time_from_now(duration: Duration) -> String {
     let now = clock::host_time();
-    moment_in_zone(now + length, now)
+    format_time_with_zone(now + duration, now)
 }
 
-fn at_clock(at: impl AnyTime, now: impl AnyTime, with_zone: bool) -> String {
-    let (Some(at), Some(now)) = (zoned(at), zoned(now)) else {
+fn format_clock_time(at: impl AnyTime, now: impl AnyTime, with_zone: bool) -> String {
+    let (Some(at), Some(now)) = (to_local_zone(at), to_local_zone(now)) else {
         return "an unknown time".to_owned();
     };
 
@@ -65,28 +65,28 @@ fn at_clock(at: impl AnyTime, now: impl AnyTime, with_zone: bool) -> String {
 }
 
 /// Returns a time in the reader's zone.
-pub(crate) fn zoned(at: impl AnyTime) -> Option<ZonedDateTime> {
+pub(crate) fn to_local_zone(at: impl AnyTime) -> Option<ZonedDateTime> {
     let at = Timestamp::from_millisecond(at.to_unix_millis()).ok()?;
     Some(at.to_zoned_datetime(clock::zone()))
 }
 
 /// Returns the name of the reader's time zone at a time, such as `CET`.
-pub(crate) fn zone(at: impl AnyTime) -> String {
-    formatted(Some(at), "%Z")
+pub(crate) fn zone_name(at: impl AnyTime) -> String {
+    format_with_pattern(Some(at), "%Z")
 }
 
 /// Formats a time to the second, with its zone.
-pub(crate) fn local(at: Option<impl AnyTime>) -> String {
-    formatted(at, "%Y-%m-%d %H:%M:%S %Z")
+pub(crate) fn format_full_time(at: Option<impl AnyTime>) -> String {
+    format_with_pattern(at, "%Y-%m-%d %H:%M:%S %Z")
 }
 
 /// Formats a time to the second, with its weekday and without its zone.
-pub(crate) fn dated(at: impl AnyTime) -> String {
-    formatted(Some(at), "%a %Y-%m-%d %H:%M:%S")
+pub(crate) fn format_with_weekday(at: impl AnyTime) -> String {
+    format_with_pattern(Some(at), "%a %Y-%m-%d %H:%M:%S")
 }
 
-fn formatted(at: Option<impl AnyTime>, format: &str) -> String {
-    match at.and_then(zoned) {
+fn format_with_pattern(at: Option<impl AnyTime>, format: &str) -> String {
+    match at.and_then(to_local_zone) {
         Some(at) => at.strftime(format).to_string(),
         None => "unknown".to_owned(),
     }
@@ -98,22 +98,22 @@ pub(crate) fn rfc3339(at: impl AnyTime) -> Option<String> {
 }
 
 /// Formats a duration in whole microseconds.
-pub(crate) fn exactly(length: Duration) -> impl Display {
-    let micros = u64::try_from(length.as_micros()).unwrap_or(u64::MAX);
+pub(crate) fn format_exact_duration(duration: Duration) -> impl Display {
+    let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
     humantime::format_duration(Duration::from_micros(micros))
 }
 
 /// Makes a text safe to print. Another program may have written something into the
 /// table that manipulates the terminal or imitates other text. Control characters
 /// become blanks, and invisible ones become escapes.
-pub(crate) fn plain(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
+    for c in text.chars() {
+        match c {
             '\u{2028}' | '\u{2029}' => shown.push(' '),
-            _ if letter.is_control() => shown.push(' '),
-            _ if is_hidden(letter) => shown.extend(letter.escape_unicode()),
-            _ => shown.push(letter),
+            _ if c.is_control() => shown.push(' '),
+            _ if is_hidden(c) => shown.extend(c.escape_unicode()),
+            _ => shown.push(c),
         }
     }
     shown
@@ -121,8 +121,8 @@ pub(crate) fn plain(text: &str) -> String {
 
 /// Returns whether a character is invisible, such as those that change the direction
 /// of text, or unassigned.
-pub(super) fn is_hidden(letter: char) -> bool {
-    if letter.is_ascii() || letter.is_whitespace() {
+pub(super) fn is_hidden(c: char) -> bool {
+    if c.is_ascii() || c.is_whitespace() {
         return false;
     }
 
@@ -130,13 +130,13 @@ pub(super) fn is_hidden(letter: char) -> bool {
     const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
     // The debug form of a string escapes unprintable characters, but no accent that
     // belongs to the letter before it.
-    let after_a_letter = String::from_iter(['a', letter]);
-    FILLERS.contains(&letter) || after_a_letter.escape_debug().count() > 2
+    let after_a_letter = String::from_iter(['a', c]);
+    FILLERS.contains(&c) || after_a_letter.escape_debug().count() > 2
 }
 
 /// Quotes a text for any shell. If it is not safe to print, its bytes are spelled out for printf(1).
 pub(super) fn shell_word(text: &str) -> String {
-    if plain(text) == text {
+    if sanitize(text) == text {
         return quote_for_any_shell(text);
     }
 
@@ -153,11 +153,11 @@ pub(crate) fn now_in_rfc3339() -> String {
 }
 
 /// Lists the first ten names, and counts the others.
-pub(crate) fn some_of(names: &[impl ToString]) -> String {
-    const NAMED: usize = 10;
-    let mut named = Vec::from_iter(names.iter().take(NAMED).map(ToString::to_string));
-    if names.len() > NAMED {
-        named.push(format!("and {} more", names.len() - NAMED));
+pub(crate) fn list_first_names(names: &[impl ToString]) -> String {
+    const NAMED_MAX: usize = 10;
+    let mut named = Vec::from_iter(names.iter().take(NAMED_MAX).map(ToString::to_string));
+    if names.len() > NAMED_MAX {
+        named.push(format!("and {} more", names.len() - NAMED_MAX));
     }
     named.join(", ")
 }
@@ -177,20 +177,20 @@ mod tests {
                 "Zoë e\u{301} 日本\u{3000}語 'a' \"b\" \\",
             ),
         ] {
-            assert_eq!(plain(text), shown);
+            assert_eq!(sanitize(text), shown);
         }
     }
 
     #[test]
     fn durations_as_people_say_them() {
-        let shown = |seconds| rough(Duration::from_secs(seconds));
+        let shown = |seconds| format_duration(Duration::from_secs(seconds));
         assert_eq!(shown(0), "0s");
         assert_eq!(shown(8), "8s");
         assert_eq!(shown(60), "1m");
         assert_eq!(shown(125), "2m 5s");
         assert_eq!(shown(3_600 + 5), "1h");
         assert_eq!(shown(3 * 86_400 + 4 * 3600 + 59), "3d 4h");
-        assert_eq!(rough(Duration::from_millis(999)), "999ms");
-        assert_eq!(rough(Duration::from_micros(999)), "0s");
+        assert_eq!(format_duration(Duration::from_millis(999)), "999ms");
+        assert_eq!(format_duration(Duration::from_micros(999)), "0s");
     }
 }

@@ -65,8 +65,9 @@ impl Conversion {
             alert: self.alert.or(earlier.alert),
             ..self.clone()
         };
-        all.one_host.extend(self.unanswered(earlier.one_host));
-        all.every_host.extend(self.unanswered(earlier.every_host));
+        all.one_host.extend(self.unanswered_jobs(earlier.one_host));
+        all.every_host
+            .extend(self.unanswered_jobs(earlier.every_host));
 
         while !codec::fits_in_row(&all) {
             let longer = if all.one_host.len() > all.every_host.len() {
@@ -83,7 +84,7 @@ impl Conversion {
     }
 
     /// Returns those of `jobs` for which this conversion has no answer.
-    fn unanswered(&self, jobs: Vec<u32>) -> impl Iterator<Item = u32> {
+    fn unanswered_jobs(&self, jobs: Vec<u32>) -> impl Iterator<Item = u32> {
         jobs.into_iter()
             .filter(|job| !self.one_host.contains(job) && !self.every_host.contains(job))
     }

@@ -58,7 +58,7 @@ pub(crate) struct ReplacedLine {
 
 impl ReplacedLine {
     /// Returns a line that was replaced at `since`. `next` is its first due time without a success.
-    pub(crate) fn of(job: &JobRecords, every: String, since: StoreTime, next: HostTime) -> Self {
+    pub(crate) fn new(job: &JobRecords, every: String, since: StoreTime, next: HostTime) -> Self {
         Self {
             every,
             grace: job.journal.grace,
@@ -113,7 +113,7 @@ impl LongRun {
         Self { took, ended }
     }
 
-    pub(crate) fn took(self) -> Duration {
+    pub(crate) fn duration(self) -> Duration {
         Duration::from_millis(self.took)
     }
 }
@@ -157,7 +157,7 @@ impl Coverage {
 
     /// Returns whether the replaced lines were updated for the success with this token. Earlier
     /// versions and runs without `--every` succeed without updating them.
-    pub(crate) fn knows_of(&self, success: Token) -> bool {
+    pub(crate) fn lines_know_of_success(&self, success: Token) -> bool {
         self.token == success.0
     }
 

@@ -54,7 +54,7 @@ impl JobRecords {
             .map_or(row.period(), Duration::from_millis);
         let last_success = match &resolution {
             Some(resolution) => resolution.success.clone(),
-            None => row.last_host().map(|host| (host.to_owned(), since)),
+            None => row.last_success_host().map(|host| (host.to_owned(), since)),
         };
 
         Self {
@@ -109,7 +109,7 @@ impl JobRecords {
     /// resolution since.
     #[cfg(any(feature = "net", test))]
     pub(crate) fn supersedes(&self, other: &Self) -> bool {
-        let last_news = self.settled_at().max(self.note.failed_at);
+        let last_news = self.last_success_or_resolution().max(self.note.failed_at);
         self.note.token > other.note.token
             && self.last_begun_token().max(self.note.token) >= other.last_begun_token()
             && last_news >= other.resolved_at()
@@ -125,18 +125,18 @@ impl JobRecords {
     }
 
     /// Returns when the job last succeeded or was resolved, whichever is later.
-    fn settled_at(&self) -> Option<StoreTime> {
+    fn last_success_or_resolution(&self) -> Option<StoreTime> {
         let succeeded_at = self.last_success.as_ref().map(|(_, at)| *at);
         succeeded_at.max(self.resolved_at())
     }
 
     /// Returns whether the job has ever succeeded, or been resolved.
-    pub(crate) fn was_ever_settled(&self) -> bool {
-        self.settled_on().is_some()
+    pub(crate) fn has_success_or_resolution(&self) -> bool {
+        self.success_or_resolution_host().is_some()
     }
 
     /// Returns the host of the last success as every version shows it, which is `(resolved)` after a resolution.
-    pub(crate) fn settled_on(&self) -> Option<&str> {
+    pub(crate) fn success_or_resolution_host(&self) -> Option<&str> {
         if self.resolution.is_some() {
             return Some(RESOLVED);
         }
@@ -146,7 +146,7 @@ impl JobRecords {
     /// Returns whether the job has been started or declared, but no run has ever ended.
     pub(crate) fn is_new(&self) -> bool {
         let is_expected = !self.journal.dues.is_empty() || self.journal.declared.is_some();
-        is_expected && !self.was_ever_settled() && self.note.token == 0
+        is_expected && !self.has_success_or_resolution() && self.note.token == 0
     }
 
     /// Returns the last due times, in the order of their first invocations.
@@ -173,7 +173,7 @@ impl JobRecords {
     }
 
     /// Returns the due time of the last success with `--every`.
-    pub(crate) fn last_scheduled_success(&self) -> Option<HostTime> {
+    pub(crate) fn last_scheduled_success_due(&self) -> Option<HostTime> {
         self.journal.last_due
     }
 
@@ -183,7 +183,7 @@ impl JobRecords {
     }
 
     /// Returns the `--wait` of the scheduler's last run, or of a later declaration.
-    pub(crate) fn latest_start(&self) -> Option<Duration> {
+    pub(crate) fn wait_limit(&self) -> Option<Duration> {
         self.repeats.wait.map(Duration::from_millis)
     }
 
@@ -226,7 +226,7 @@ impl JobRecords {
 
     /// Records that a new job is not expected to run before `now`. That is stored as a declaration,
     /// because every version understands one.
-    pub(crate) fn expect_after(&mut self, now: StoreTime) {
+    pub(crate) fn expect_runs_after(&mut self, now: StoreTime) {
         self.journal.declared = Some(Declaration {
             crontab: NO_CRONTAB,
             since: Some(now),
@@ -238,7 +238,7 @@ impl JobRecords {
     pub(crate) fn overdue_edit(&self) -> Option<OverdueEdit> {
         self.repeats
             .edit
-            .filter(|edit| self.settled_at() < Some(edit.at))
+            .filter(|edit| self.last_success_or_resolution() < Some(edit.at))
     }
 
     pub(crate) fn note_overdue_edit(&mut self, at: StoreTime, missed: Missed) {
@@ -247,14 +247,20 @@ impl JobRecords {
 
     /// Returns whether it is known that this host, and no other, has declared the job.
     pub(crate) fn is_declared_only_by(&self, host: &str) -> bool {
-        let declared_by = self.journal.declared.and_then(|it| it.host);
+        let declared_by = self
+            .journal
+            .declared
+            .and_then(|declaration| declaration.host);
         declared_by == Some(crc32fast::hash(host.as_bytes()))
     }
 
     /// Returns whether the last declaration recorded a checksum of time zones that differs from
     /// `zones`.
     pub(crate) fn was_declared_in_other_zones(&self, zones: Option<u32>) -> bool {
-        let earlier = self.journal.declared.and_then(|it| it.zones);
+        let earlier = self
+            .journal
+            .declared
+            .and_then(|declaration| declaration.zones);
         earlier.is_some() && earlier != zones
     }
 
@@ -269,7 +275,10 @@ impl JobRecords {
         let is_only_host = self.declaring_crontab().is_none() || self.is_declared_only_by(host);
         self.journal.declared = Some(Declaration {
             crontab,
-            since: since.or(self.journal.declared.and_then(|it| it.since)),
+            since: since.or(self
+                .journal
+                .declared
+                .and_then(|declaration| declaration.since)),
             host: is_only_host.then(|| crc32fast::hash(host.as_bytes())),
             zones,
             edited: self.edited_at(),

@@ -129,26 +129,26 @@ impl DueRecord {
     }
 
     /// Returns when the first invocation for this due time began.
-    pub(crate) fn started(&self) -> HostTime {
+    pub(crate) fn first_started_at(&self) -> HostTime {
         self.stamp.at.plus_millis(self.delay)
     }
 
     /// Returns whether a run has succeeded, or a person has resolved the due time.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.done
     }
 
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn mark_done(&mut self) {
         self.done = true;
     }
 
     /// Returns whether the first invocation was deliberate: it came from a person or from a second
     /// crontab line. Its time is then no sign of a wrong schedule.
-    pub(crate) fn is_intended(&self) -> bool {
+    pub(crate) fn is_first_start_intended(&self) -> bool {
         self.manual
     }
 
-    pub(crate) fn set_intended(&mut self, is_intended: bool) {
+    pub(crate) fn set_first_start_intended(&mut self, is_intended: bool) {
         self.manual = is_intended;
     }
 
@@ -171,32 +171,32 @@ impl DueRecord {
 
     /// Returns the last invocations that do not fit `--every`: those that ran nothing, or an early
     /// run.
-    pub(crate) fn dropped(&self) -> &[HostTime] {
+    pub(crate) fn dropped_starts(&self) -> &[HostTime] {
         &self.dropped
     }
 
-    pub(crate) fn add_dropped(&mut self, started: HostTime) {
+    pub(crate) fn add_dropped_start(&mut self, started: HostTime) {
         self.dropped.push(started);
         keep_last(&mut self.dropped, DROPPED_MAX);
     }
 
-    pub(crate) fn remove_dropped(&mut self, started: HostTime) {
+    pub(crate) fn remove_dropped_start(&mut self, started: HostTime) {
         self.dropped.retain(|at| *at != started);
     }
 
     /// Lists the run's own invocation as dropped. Earlier versions then find that the invocations
     /// do not fit `--every`, and so report no recovery.
     pub(crate) fn mark_as_early_run(&mut self) {
-        self.dropped = vec![self.started()];
+        self.dropped = vec![self.first_started_at()];
     }
 
     pub(crate) fn is_early_run(&self) -> bool {
-        self.done && self.dropped == [self.started()]
+        self.done && self.dropped == [self.first_started_at()]
     }
 
     /// Returns whether an invocation after the first has run nothing.
     pub(crate) fn has_skipped_starts(&self) -> bool {
-        self.dropped.iter().any(|at| *at != self.started())
+        self.dropped.iter().any(|at| *at != self.first_started_at())
     }
 }
 

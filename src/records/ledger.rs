@@ -104,13 +104,13 @@ impl LedgerEntry {
     }
 
     /// Returns the last due time that was sent as missed, although it counts as done.
-    pub(crate) fn last_unserved(&self) -> Option<StoreTime> {
+    pub(crate) fn last_unserved_due(&self) -> Option<StoreTime> {
         self.unserved
     }
 
     /// Returns the kind of trouble in an alert or a recovery whose delivery was begun but not
     /// confirmed.
-    pub(crate) fn unconfirmed(&self) -> Option<&str> {
+    pub(crate) fn unconfirmed_kind(&self) -> Option<&str> {
         self.details.unconfirmed.as_deref()
     }
 
@@ -118,7 +118,7 @@ impl LedgerEntry {
         self.details.kinds_sent.iter().any(|sent| sent == kind)
     }
 
-    pub(crate) fn kinds_sent(&self) -> usize {
+    pub(crate) fn sent_kind_count(&self) -> usize {
         self.details.kinds_sent.len()
     }
 
@@ -152,7 +152,7 @@ impl LedgerEntry {
 
 /// The changes of an entry. Each leaves the other fields as another version may have written them.
 impl LedgerEntry {
-    pub(crate) fn open(&mut self, kind: &str, at: StoreTime) {
+    pub(crate) fn open_incident_as(&mut self, kind: &str, at: StoreTime) {
         self.trouble = Some(kind.to_owned());
         self.at = at;
     }
@@ -173,7 +173,7 @@ impl LedgerEntry {
         };
     }
 
-    pub(crate) fn close(&mut self) {
+    pub(crate) fn close_incident(&mut self) {
         self.trouble = None;
         self.details.last_kind = None;
         self.details.unconfirmed = None;
@@ -181,7 +181,7 @@ impl LedgerEntry {
         self.details.restore_noticed = None;
     }
 
-    pub(crate) fn note_kind(&mut self, kind: &str) {
+    pub(crate) fn note_kind_sent(&mut self, kind: &str) {
         if !self.has_sent(kind) {
             self.details.kinds_sent.push(kind.to_owned());
         }
@@ -232,11 +232,11 @@ impl LedgerEntry {
         self.missed = misses;
     }
 
-    pub(crate) fn set_last_unserved(&mut self, due: Option<StoreTime>) {
+    pub(crate) fn set_last_unserved_due(&mut self, due: Option<StoreTime>) {
         self.unserved = due;
     }
 
-    pub(crate) fn set_unconfirmed(&mut self, kind: Option<String>) {
+    pub(crate) fn set_unconfirmed_kind(&mut self, kind: Option<String>) {
         self.details.unconfirmed = kind;
     }
 
@@ -245,7 +245,7 @@ impl LedgerEntry {
     }
 
     /// Drops the time of an incident that is forgotten. An entry with nothing else is not stored.
-    pub(crate) fn tidied(self) -> Self {
+    pub(crate) fn without_stale_time(self) -> Self {
         if self.trouble.is_none() && self.missed.is_none() && is_default(&self.details) {
             Self {
                 unserved: self.unserved,
@@ -268,22 +268,26 @@ struct LedgerPage {
 impl LedgerPage {
     /// Returns how many characters are left for more keys, with room for the entries to grow. An empty
     /// page takes any key.
-    fn room(&self) -> usize {
+    fn free_chars(&self) -> usize {
         if self.keys.is_empty() {
             return usize::MAX;
         }
-        let taken: usize = self.keys.keys().map(|key| Self::room_for(key)).sum();
+        let taken: usize = self
+            .keys
+            .keys()
+            .map(|key| Self::chars_reserved_for(key))
+            .sum();
         ROW_CHARS.saturating_sub(PAGE_OVERHEAD + taken)
     }
 
     /// Returns how many characters a page reserves for a key and its entry.
-    fn room_for(key: &str) -> usize {
+    fn chars_reserved_for(key: &str) -> usize {
         codec::encode(&key).chars().count() + ENTRY_OVERHEAD
     }
 
     /// Makes this the next revision, and drops details until it fits into a row. Version 0.2.1
     /// leaves no room for them.
-    fn revise(&mut self) {
+    fn bump_revision_and_fit(&mut self) {
         self.revision = self.revision.saturating_add(1);
 
         while !codec::fits_in_row(self) {
@@ -325,7 +329,7 @@ struct PageIndex {
 }
 
 impl PageIndex {
-    fn of(pages: &BTreeMap<u16, LedgerPage>) -> Self {
+    fn from_pages(pages: &BTreeMap<u16, LedgerPage>) -> Self {
         let mut index = Self {
             first_unused: LEDGER_SLOTS.start,
             ..Self::default()
@@ -344,7 +348,7 @@ impl PageIndex {
                 .insert(slot);
         }
         self.slots_by_room
-            .entry(page.room())
+            .entry(page.free_chars())
             .or_default()
             .insert(slot);
     }
@@ -357,7 +361,7 @@ impl PageIndex {
                 .remove(&slot);
         }
         self.slots_by_room
-            .entry(page.room())
+            .entry(page.free_chars())
             .or_default()
             .remove(&slot);
     }
@@ -381,7 +385,7 @@ impl PageIndex {
         }
         let slot = self
             .slots_by_room
-            .range(LedgerPage::room_for(key)..)
+            .range(LedgerPage::chars_reserved_for(key)..)
             .filter_map(|(_, slots)| slots.first().copied())
             .fold(self.first_unused, u16::min);
         LEDGER_SLOTS.contains(&slot).then_some(slot)
@@ -399,7 +403,7 @@ impl Ledger {
     }
 
     /// Returns the checksum by which a job's records refer to a recipient.
-    pub(crate) fn checksum(recipient: &Key) -> u32 {
+    pub(crate) fn recipient_checksum(recipient: &Key) -> u32 {
         crc32fast::hash(recipient.as_str().as_bytes())
     }
 
@@ -419,14 +423,14 @@ impl Ledger {
             let present = copies.iter().filter(|rows| rows.contains_key(slot)).count();
             if present * 2 < copies.len() {
                 page.keys.clear();
-                page.revise();
+                page.bump_revision_and_fit();
             }
         }
         ledger
     }
 
     /// Returns the slots of the pages that one of the copies lacks, or has an older revision of.
-    pub(crate) fn outdated_in(&self, copies: &[Rows]) -> BTreeSet<u16> {
+    pub(crate) fn outdated_slots(&self, copies: &[Rows]) -> BTreeSet<u16> {
         let mut outdated = BTreeSet::new();
         for (&slot, page) in &self.pages {
             if copies
@@ -453,7 +457,9 @@ impl Ledger {
         &mut self,
         entries: impl IntoIterator<Item = (&'a Key, &'a LedgerEntry)>,
     ) -> BTreeSet<u16> {
-        let index = self.index.get_or_insert_with(|| PageIndex::of(&self.pages));
+        let index = self
+            .index
+            .get_or_insert_with(|| PageIndex::from_pages(&self.pages));
         let mut old_pages = BTreeMap::new();
         for (key, entry) in entries {
             let Some(slot) = index.slot_for(key.as_str(), entry, &self.pages) else {
@@ -474,7 +480,7 @@ impl Ledger {
         let mut changed = BTreeSet::new();
         for (slot, old_page) in old_pages {
             let page = self.pages.entry(slot).or_default();
-            page.revise();
+            page.bump_revision_and_fit();
             if page.keys == old_page.keys {
                 *page = old_page;
             } else {
@@ -601,7 +607,7 @@ mod tests {
         );
         let ledger = Ledger::read(copies);
         assert_eq!(ledger.entries(), BTreeMap::new());
-        assert_eq!(ledger.outdated_in(copies), BTreeSet::from([1000]));
+        assert_eq!(ledger.outdated_slots(copies), BTreeSet::from([1000]));
     }
 
     #[test]
@@ -610,7 +616,7 @@ mod tests {
         save(copies, 1, &BTreeMap::from([(key("job"), failing(day(1)))]));
         let ledger = Ledger::read(copies);
         assert_eq!(ledger.entries(), BTreeMap::new());
-        assert_eq!(ledger.outdated_in(copies), BTreeSet::from([1000]));
+        assert_eq!(ledger.outdated_slots(copies), BTreeSet::from([1000]));
     }
 
     #[test]

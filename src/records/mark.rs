@@ -30,7 +30,7 @@ impl Condition {
     }
 
     /// Returns whether a run with this condition is needless after a mark.
-    fn is_settled_by(self, mark: MarkKind) -> bool {
+    fn is_made_needless_by(self, mark: MarkKind) -> bool {
         match (self, mark) {
             (Self::Once, MarkKind::Done) => true,
             (Self::Order(own), MarkKind::Started(other)) => other > own,
@@ -79,7 +79,7 @@ impl Mark {
 
     /// Returns the latest mark of each kind, that of `--order` first. A server of a quorum may
     /// have missed the highest number.
-    pub(crate) fn latest(mut marks: Vec<Self>) -> Vec<Self> {
+    pub(crate) fn latest_of_each_kind(mut marks: Vec<Self>) -> Vec<Self> {
         marks.sort_by_key(|mark| std::cmp::Reverse(mark.kind));
         marks.dedup_by_key(|mark| std::mem::discriminant(&mark.kind));
         marks
@@ -102,7 +102,7 @@ impl MarkCheck {
         let slot = self.condition.slot();
         if let Some(row) = rows.get(&slot)
             && let Some(mark) = Mark::read(row.clone(), now)
-            && self.condition.is_settled_by(mark.kind)
+            && self.condition.is_made_needless_by(mark.kind)
         {
             return Some(mark);
         }

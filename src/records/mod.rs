@@ -18,6 +18,7 @@
 //! record are private to this layer: rules ask questions, and make named changes. What they get back may be
 //! a plain value that is stored as it is, such as a [`Stamp`], if it needs no interpretation.
 
+mod close_due_time;
 mod codec;
 mod conversion;
 pub(crate) mod coverage;
@@ -35,10 +36,11 @@ mod run_details;
 mod runs;
 mod schedule_row;
 mod service;
-mod settle;
 mod stamp;
 pub(crate) mod variants;
 
+pub(crate) use close_due_time::ResolveRequest;
+pub use close_due_time::note_end;
 pub(crate) use conversion::Conversion;
 pub(crate) use coverage::Coverage;
 pub(crate) use job_identity::JobIdentity;
@@ -53,10 +55,8 @@ pub(crate) use run_details::RunDetails;
 pub(crate) use runs::{JobEndCause, RecordedRunState, Run, TriedDue, mark_restarts_notified};
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use service::{
-    PROVEN, PROVEN_IF_CLEAN, Service, ServiceEnd, ServiceReport, ServiceRun, Uptime,
+    MIN_UPTIME, MIN_UPTIME_IF_CLEAN, Service, ServiceEnd, ServiceReport, ServiceRun, Uptime,
 };
-pub(crate) use settle::Resolved;
-pub use settle::note_end;
 pub(crate) use stamp::Stamp;
 pub(crate) use variants::{Variants, mark_suspicion_notified};
 

@@ -90,7 +90,7 @@ impl WatchList {
             .any(|watched| watched.machine == machine)
     }
 
-    fn begin(&mut self, due: HostTime) {
+    fn begin_due_time(&mut self, due: HostTime) {
         self.due = due;
         self.other = None;
         self.machines.retain(|watched| watched.differs);
@@ -131,7 +131,7 @@ pub(super) struct WatchedMachine {
     pub(super) machine: u32,
     /// Its first invocation for this due time.
     #[serde(rename = "s")]
-    pub(super) start: Option<Start>,
+    pub(super) start: Option<WatchedStart>,
     /// Whether one of these invocations has differed, so that it is watched at the next due time
     /// too.
     #[serde(rename = "d")]
@@ -141,7 +141,7 @@ pub(super) struct WatchedMachine {
 /// One invocation of a watched machine. It is stored as an array, to save room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "(u32, u32, HostTime)")]
-pub(crate) struct Start {
+pub(crate) struct WatchedStart {
     /// See [`Origin::command`].
     pub command: u32,
     /// See [`Origin::timeless`].
@@ -149,8 +149,8 @@ pub(crate) struct Start {
     pub at: HostTime,
 }
 
-impl Start {
-    pub(crate) fn of(origin: Origin, at: HostTime) -> Self {
+impl WatchedStart {
+    pub(crate) fn new(origin: Origin, at: HostTime) -> Self {
         Self {
             command: origin.command,
             timeless: origin.timeless,
@@ -159,8 +159,8 @@ impl Start {
     }
 }
 
-impl From<Start> for (u32, u32, HostTime) {
-    fn from(start: Start) -> Self {
+impl From<WatchedStart> for (u32, u32, HostTime) {
+    fn from(start: WatchedStart) -> Self {
         (start.command, start.timeless, start.at)
     }
 }
@@ -207,13 +207,13 @@ impl Origins {
     ///
     /// Recording every invocation would cost a write for each host. So a machine is watched only
     /// once it has differed from the run, and until a due time passes at which it does not.
-    pub(crate) fn watch(
+    pub(crate) fn record_skipped_start(
         &mut self,
         due: HostTime,
         origin: Origin,
         started: HostTime,
         difference: Difference,
-    ) -> Option<Start> {
+    ) -> Option<WatchedStart> {
         let list = &mut self.watch;
         let differs = difference != Difference::None;
         if !differs && !list.contains(origin.machine) {
@@ -221,7 +221,7 @@ impl Origins {
         }
 
         if list.due != due {
-            list.begin(due);
+            list.begin_due_time(due);
         }
         if differs && !list.contains(origin.machine) {
             list.admit(origin.machine, difference == Difference::OtherId);
@@ -232,7 +232,11 @@ impl Origins {
             .iter_mut()
             .find(|watched| watched.machine == origin.machine)?;
         watched.differs |= differs;
-        Some(*watched.start.get_or_insert(Start::of(origin, started)))
+        Some(
+            *watched
+                .start
+                .get_or_insert(WatchedStart::new(origin, started)),
+        )
     }
 
     /// Returns a job that a watched machine has started, and that did not run.
@@ -253,11 +257,11 @@ impl Origins {
     }
 
     /// Returns the start time of the last invocation that has reported that no try was left.
-    pub(crate) fn last_try_reported(&self) -> Option<HostTime> {
+    pub(crate) fn out_of_tries_reported_at(&self) -> Option<HostTime> {
         self.out_of_tries
     }
 
-    pub(crate) fn report_last_try(&mut self, started: HostTime) {
+    pub(crate) fn note_out_of_tries_reported(&mut self, started: HostTime) {
         self.out_of_tries = Some(started);
     }
 

@@ -108,7 +108,9 @@ impl Restart {
     pub(crate) fn is_unsent_to(&self, recipient: &Key) -> bool {
         self.is_limited
             && self.notified.len() < RECIPIENTS_MAX
-            && !self.notified.contains(&Ledger::checksum(recipient))
+            && !self
+                .notified
+                .contains(&Ledger::recipient_checksum(recipient))
     }
 }
 

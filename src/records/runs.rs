@@ -15,7 +15,7 @@ use crate::lock::{Entry, Key, Now, Token, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The statuses of a command that cannot be executed, or is not found.
-const NOT_EXECUTED: [Option<u8>; 2] = [Some(126), Some(127)];
+const NOT_EXECUTED_STATUSES: [Option<u8>; 2] = [Some(126), Some(127)];
 
 /// A run of a scheduled job.
 #[derive(Clone, Debug)]
@@ -68,7 +68,7 @@ pub(crate) enum JobEndCause {
 pub(crate) struct TriedDue {
     pub stamp: Stamp,
     /// Whether a run has succeeded, or a person has resolved the due time.
-    pub is_settled: bool,
+    pub is_done: bool,
     /// How many failures have used up a try.
     pub failures: u16,
     /// Whether the last run came from a host whose clock was ahead.
@@ -85,7 +85,7 @@ pub(crate) struct Failure<'a> {
 
 impl Failure<'_> {
     pub(crate) fn was_not_executed(&self) -> bool {
-        NOT_EXECUTED.contains(&self.exit)
+        NOT_EXECUTED_STATUSES.contains(&self.exit)
     }
 }
 
@@ -99,7 +99,7 @@ impl JobRecords {
         // Before 0.2.3, an interruption is recorded as an end that has used up no try.
         let has_no_result =
             run.ended && is_in_note && !note.attended && !note.done && note.failures == 0;
-        let was_not_executed = has_no_result && NOT_EXECUTED.contains(&note.exit);
+        let was_not_executed = has_no_result && NOT_EXECUTED_STATUSES.contains(&note.exit);
         let had_job = run.token != self.repeats.unstarted && !was_not_executed;
 
         let was_stopped = had_job && (has_no_result || run.token == self.repeats.stopped);
@@ -125,20 +125,20 @@ impl JobRecords {
         let wrong_clock = self.journal.clock.as_ref();
         Some(TriedDue {
             stamp: self.note.due?,
-            is_settled: self.note.done,
+            is_done: self.note.done,
             failures: self.note.failures,
             ran_ahead_of_time: wrong_clock.is_some_and(|clock| clock.token == self.note.token),
         })
     }
 
     /// Returns the token of the last scheduled run that has ended, or 0.
-    pub(crate) fn last_ended(&self) -> Token {
+    pub(crate) fn last_ended_token(&self) -> Token {
         Token(self.note.token)
     }
 
     /// Returns whether the run with this token is the last that has ended, and a person has started it.
     pub(crate) fn was_manual(&self, token: Token) -> bool {
-        self.last_ended() == token && self.note.attended
+        self.last_ended_token() == token && self.note.attended
     }
 
     /// Returns whether the last run that has ended was [cancelled](JobEndCause::Cancelled).
@@ -153,7 +153,7 @@ impl JobRecords {
 
     /// Returns the end of the last run, if that run has failed.
     pub(crate) fn last_failure(&self) -> Option<Failure<'_>> {
-        let at = if self.was_ever_settled() {
+        let at = if self.has_success_or_resolution() {
             // A success without `--every` leaves an earlier failure in the note.
             self.note.failed_at.filter(|at| *at >= self.since)?
         } else if self.is_new() {
@@ -171,7 +171,7 @@ impl JobRecords {
     }
 
     /// Returns the last runs with `--at-most-once`, the oldest first.
-    pub(crate) fn only_runs(&self) -> &[BegunRun] {
+    pub(crate) fn at_most_once_runs(&self) -> &[BegunRun] {
         &self.repeats.begun
     }
 
@@ -185,19 +185,24 @@ impl JobRecords {
 
     /// Records a run with `--at-most-once` before its job begins. `next_due` returns the due time after
     /// another.
-    pub(crate) fn add_only_run(
+    pub(crate) fn add_at_most_once_run(
         &mut self,
         run: BegunRun,
         now: HostTime,
         next_due: impl Fn(HostTime) -> HostTime,
     ) {
-        if !self.repeats.begun.iter().any(|it| it.start == run.start) {
+        if !self
+            .repeats
+            .begun
+            .iter()
+            .any(|begun| begun.start == run.start)
+        {
             self.repeats.add_begun_run(run, now, next_due);
         }
     }
 
     /// Records whether the last scheduled run was started with `--tries` or `--at-most-once`.
-    pub(crate) fn set_limits_starts(&mut self, is_limited: bool) {
+    pub(crate) fn set_has_try_limit(&mut self, is_limited: bool) {
         self.repeats.is_limited = is_limited;
     }
 
@@ -217,7 +222,7 @@ impl JobRecords {
     }
 
     /// Makes a due time the [last tried one](Self::last_tried_due), before its first run ends.
-    pub(crate) fn try_due(&mut self, stamp: Stamp) {
+    pub(crate) fn set_last_tried_due(&mut self, stamp: Stamp) {
         self.note.due = Some(stamp);
         self.note.done = false;
         self.note.failures = 0;
@@ -309,7 +314,11 @@ impl JobRecords {
     ) {
         let mut restarts = self.restarts();
         // A person's restart causes no warning, and must not replace one that does.
-        if is_manual && restarts.iter().any(|it| it.due == run.due && it.is_limited) {
+        if is_manual
+            && restarts
+                .iter()
+                .any(|restart| restart.due == run.due && restart.is_limited)
+        {
             return;
         }
 
@@ -332,7 +341,7 @@ pub(crate) fn mark_restarts_notified(rows: &mut Rows, recipient: &Key, last: Hos
         records.repeats.restarts = records.restarts();
         for restart in &mut records.repeats.restarts {
             if restart.due <= last && restart.is_unsent_to(recipient) {
-                restart.notified.push(Ledger::checksum(recipient));
+                restart.notified.push(Ledger::recipient_checksum(recipient));
             }
         }
     });

@@ -43,21 +43,21 @@ impl ScheduleRow {
         if !run.succeeded() {
             return stored.unwrap_or(new);
         }
-        new.succeeding(stored, &run.claimant.host)
+        new.into_success(stored, &run.claimant.host)
     }
 
     /// Returns the row as `dblock resolve` leaves it.
-    pub(super) fn resolved(self, now: Now) -> Self {
-        Self::blank(self.key(), self.token(), now).succeeding(Some(self), RESOLVED)
+    pub(super) fn into_resolved(self, now: Now) -> Self {
+        Self::blank(self.key(), self.token(), now).into_success(Some(self), RESOLVED)
     }
 
     pub(super) fn is_resolved(&self) -> bool {
-        self.last_host() == Some(RESOLVED)
+        self.last_success_host() == Some(RESOLVED)
     }
 
     /// Fills in a blank row for a success. It replaces the stored row, and so has a new time and
     /// owner id.
-    fn succeeding(mut self, stored: Option<Self>, host: &str) -> Self {
+    fn into_success(mut self, stored: Option<Self>, host: &str) -> Self {
         host.clone_into(&mut self.0.claimant.host);
         if let Some(Self(stored)) = stored {
             self.0.ttl = stored.ttl;
@@ -117,7 +117,7 @@ impl ScheduleRow {
     }
 
     /// Returns the host of the last success, if there has been one.
-    pub(crate) fn last_host(&self) -> Option<&str> {
+    pub(crate) fn last_success_host(&self) -> Option<&str> {
         match self.0.claimant.host.as_str() {
             "" => None,
             host => Some(host),
@@ -136,8 +136,8 @@ impl ScheduleRow {
     }
 
     /// Returns the host of the last success, if its dblock is too old to know `--grace`.
-    pub(crate) fn old_host(&self) -> Option<&str> {
-        let host = self.last_host()?;
+    pub(crate) fn host_predating_grace(&self) -> Option<&str> {
+        let host = self.last_success_host()?;
         self.0.grant.owner.predates_grace().then_some(host)
     }
 
@@ -176,7 +176,7 @@ mod tests {
             ScheduleRow::blank(&Key::from_store("k".into()), Token(7), START);
         lease.grant.slot = 0;
         lease.claimant.host = "web-1".into();
-        let holder = lease.view(State::Held, Duration::ZERO, END);
+        let holder = lease.into_holder(State::Held, Duration::ZERO, END);
         Entry {
             status: Some(status),
             ..Entry::reported_by_others(&holder, Ending::Exited, None)
@@ -195,7 +195,7 @@ mod tests {
         let rows = stored_schedule();
         let stored = &rows[&SCHEDULE_SLOT];
         let row = ScheduleRow::after_run(&rows, &run_that_exited_with(0), END);
-        assert_eq!(row.last_host(), Some("web-1"));
+        assert_eq!(row.last_success_host(), Some("web-1"));
         assert_eq!(row.since(), Some(END.store_time()));
         assert_eq!(row.0.grant.token, Token(7));
         assert_ne!(row.0.grant.owner, stored.grant.owner);

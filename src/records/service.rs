@@ -14,11 +14,11 @@ use crate::system::moment::StoreTime;
 
 /// How long a service's first process has to live before the service counts as up. From then on,
 /// its holder confirms that at the same interval.
-pub(crate) const PROVEN: Duration = Duration::from_secs(60);
+pub(crate) const MIN_UPTIME: Duration = Duration::from_secs(60);
 
 /// A run that ends cleanly counts after this long. It is no shorter because a failing liveness probe
 /// stops a worker after about 30 s, and that has to page.
-pub(crate) const PROVEN_IF_CLEAN: Duration = Duration::from_secs(40);
+pub(crate) const MIN_UPTIME_IF_CLEAN: Duration = Duration::from_secs(40);
 
 /// With texts of this length, two runs fit into the row even if each character has to be escaped.
 const TEXT_CHARS: usize = 64;
@@ -29,12 +29,12 @@ pub(crate) struct Service {
     pub key: Key,
     /// The store's time at that read.
     pub now: StoreTime,
-    record: Record,
+    record: ServiceRecord,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct Record {
+struct ServiceRecord {
     /// When the service was declared, or last confirmed to be up.
     confirmed_at: StoreTime,
     /// The owner id of the lease that has confirmed it, until that run ends.
@@ -77,7 +77,7 @@ impl Service {
     }
 
     /// Returns how long ago the last run that counted as up has ended.
-    pub(crate) fn since_good_run(&self) -> Option<Duration> {
+    pub(crate) fn time_since_good_run(&self) -> Option<Duration> {
         let record = &self.record;
         let has_ended = record.confirmed_by.is_none() && record.up_until == record.confirmed_at;
         // The declaration sets the same times, at the start of the very first run.
@@ -111,7 +111,7 @@ impl Service {
     /// Returns a value that is highest for the newest of a quorum's copies.
     #[cfg(feature = "net")]
     pub(crate) fn freshness(&self) -> impl Ord + use<> {
-        let Record { last, .. } = &self.record;
+        let ServiceRecord { last, .. } = &self.record;
         let ended_at = last.end.as_ref().map_or(last.started_at, |(at, _)| *at);
         (self.confirmed_at().max(ended_at), self.record.block_end)
     }
@@ -156,22 +156,22 @@ impl Service {
 
     /// Returns whether a holder has had time to report as the service, and has not. It may lack
     /// `--service`, or be unable to open its second connection.
-    pub(crate) fn is_stranger(&self, lease: &Holder) -> bool {
+    pub(crate) fn is_unreported_holder(&self, lease: &Holder) -> bool {
         let is_known = self
             .runs()
             .any(|run| run.owner == lease.grant.owner.as_str());
-        lease.state.is_live() && lease.held >= PROVEN && !is_known
+        lease.state.is_live() && lease.held >= MIN_UPTIME && !is_known
     }
 
     /// Returns whether the record has the wrong end for a block. Earlier versions do not update it.
     pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
         let noted = self.block_end().unwrap_or_default().since(self.now);
-        noted.abs_diff(maintenance_left(holders)) > PROVEN
+        noted.abs_diff(maintenance_left(holders)) > MIN_UPTIME
     }
 
     /// Records the end of a key's block, after somebody has placed, changed or lifted it.
     pub(crate) fn note_block(rows: &mut Rows, now: Now) {
-        let Some(mut service) = Self::among(rows, now) else {
+        let Some(mut service) = Self::from_rows(rows, now) else {
             return;
         };
 
@@ -180,12 +180,12 @@ impl Service {
         service.write(rows, now);
     }
 
-    fn among(rows: &Rows, now: Now) -> Option<Self> {
+    fn from_rows(rows: &Rows, now: Now) -> Option<Self> {
         Self::read(rows.get(&SERVICE_SLOT)?, now)
     }
 
     fn write(self, rows: &mut Rows, now: Now) {
-        if Self::among(rows, now).is_some_and(|stored| stored.record == self.record) {
+        if Self::from_rows(rows, now).is_some_and(|stored| stored.record == self.record) {
             return;
         }
 
@@ -206,10 +206,10 @@ fn maintenance_left(holders: &[Holder]) -> Duration {
 }
 
 fn is_live(owner: &str, holders: &[Holder]) -> bool {
-    lease_of(owner, holders).is_some()
+    find_live_lease(owner, holders).is_some()
 }
 
-fn lease_of<'a>(owner: &str, holders: &'a [Holder]) -> Option<&'a Holder> {
+fn find_live_lease<'a>(owner: &str, holders: &'a [Holder]) -> Option<&'a Holder> {
     holders
         .iter()
         .find(|row| row.grant.owner.as_str() == owner && row.state.is_live())
@@ -237,13 +237,13 @@ pub(crate) enum ServiceEnd {
 
 impl Uptime {
     /// Returns whether the service counts as having been up until this run ended.
-    pub(crate) fn counts(self) -> bool {
+    pub(crate) fn counts_as_up(self) -> bool {
         match self.end {
             ServiceEnd::LostLease => false,
-            _ if self.lasted >= PROVEN => true,
-            ServiceEnd::Succeeded => self.lasted >= PROVEN_IF_CLEAN,
+            _ if self.lasted >= MIN_UPTIME => true,
+            ServiceEnd::Succeeded => self.lasted >= MIN_UPTIME_IF_CLEAN,
             // A slow shutdown must not make up for an early stop.
-            ServiceEnd::Stopped { after } => after >= PROVEN_IF_CLEAN,
+            ServiceEnd::Stopped { after } => after >= MIN_UPTIME_IF_CLEAN,
             ServiceEnd::Failed => false,
         }
     }
@@ -266,9 +266,9 @@ pub(crate) struct ServiceReport {
 
 impl ServiceReport {
     pub(crate) fn apply(&self, rows: &mut Rows, now: Now) {
-        let mut service = match Service::among(rows, now) {
+        let mut service = match Service::from_rows(rows, now) {
             Some(service) => service,
-            None if self.is_first => self.declaration(now.store_time()),
+            None if self.is_first => self.new_service(now.store_time()),
             None => return,
         };
 
@@ -282,18 +282,18 @@ impl ServiceReport {
         &self.grant.owner
     }
 
-    fn declaration(&self, now: StoreTime) -> Service {
-        let record = Record {
+    fn new_service(&self, now: StoreTime) -> Service {
+        let record = ServiceRecord {
             confirmed_at: now,
             up_until: now,
-            last: self.run(now),
-            ..Record::default()
+            last: self.new_run(now),
+            ..ServiceRecord::default()
         };
         let key = self.grant.key.clone();
         Service { key, now, record }
     }
 
-    fn run(&self, started_at: StoreTime) -> ServiceRun {
+    fn new_run(&self, started_at: StoreTime) -> ServiceRun {
         ServiceRun {
             owner: self.owner().to_string(),
             host: self.host.chars().take(TEXT_CHARS).collect(),
@@ -302,10 +302,10 @@ impl ServiceReport {
         }
     }
 
-    fn note_run(&self, record: &mut Record, now: StoreTime) {
+    fn note_run(&self, record: &mut ServiceRecord, now: StoreTime) {
         let is_own = |run: &ServiceRun| run.owner == self.owner().as_str();
         if self.is_first && !is_own(&record.last) {
-            record.previous = Some(std::mem::replace(&mut record.last, self.run(now)));
+            record.previous = Some(std::mem::replace(&mut record.last, self.new_run(now)));
             // The key has been granted, so it is not blocked, whoever has lifted the block.
             record.block_end = record.block_end.min(Some(now));
         }
@@ -319,7 +319,7 @@ impl ServiceReport {
         }
     }
 
-    fn note_uptime(&self, record: &mut Record, holders: &[Holder], now: StoreTime) {
+    fn note_uptime(&self, record: &mut ServiceRecord, holders: &[Holder], now: StoreTime) {
         let own = self.owner().as_str();
         let has_ended =
             |owner: &mut String| !is_live(owner, holders) || (owner == own && self.end.is_some());
@@ -328,7 +328,10 @@ impl ServiceReport {
         }
 
         // With several slots, one holder confirms for all.
-        let is_left_to_another = record.confirmed_by.as_ref().is_some_and(|it| it != own);
+        let is_left_to_another = record
+            .confirmed_by
+            .as_ref()
+            .is_some_and(|owner| owner != own);
         if !self.is_proven || is_left_to_another {
             return;
         }
@@ -336,7 +339,7 @@ impl ServiceReport {
         if self.end.is_some() {
             record.confirmed_at = now;
             record.up_until = now;
-        } else if let Some(lease) = lease_of(own, holders) {
+        } else if let Some(lease) = find_live_lease(own, holders) {
             record.confirmed_at = now;
             record.confirmed_by = Some(own.to_owned());
             record.up_until = now + lease.ttl;
@@ -356,7 +359,7 @@ mod tests {
             r#""last":{"owner":"b","host":"web-2","started_at":4,"end":null},"#,
             r#""previous":{"owner":"a","host":"web-1","started_at":5,"end":[6,"exit 1"]}}"#
         );
-        assert_eq!(codec::encode(&codec::decode::<Record>(json)), json);
+        assert_eq!(codec::encode(&codec::decode::<ServiceRecord>(json)), json);
         assert_eq!(SERVICE_SLOT, 59_994);
     }
 
@@ -364,7 +367,7 @@ mod tests {
     fn neither_a_slow_shutdown_nor_a_lost_lease_makes_a_run_count() {
         let counts = |seconds, end| {
             let lasted = Duration::from_secs(seconds);
-            Uptime { lasted, end }.counts()
+            Uptime { lasted, end }.counts_as_up()
         };
         let after = Duration::from_secs(30);
 
@@ -397,7 +400,7 @@ mod tests {
             Service::note_block(&mut rows, now);
         }
 
-        let mut record = Service::among(&rows, now).expect("a service").record;
+        let mut record = Service::from_rows(&rows, now).expect("a service").record;
         record.confirmed_by = Some(Owner::generate().to_string());
         assert!(record.previous.is_some() && codec::fits_in_row(&record));
     }

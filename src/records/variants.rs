@@ -72,7 +72,9 @@ impl Suspicion {
 
     /// A recipient that cannot be recorded is not notified, because it would be notified again and again.
     pub(crate) fn is_unsent_to(&self, recipient: &Key) -> bool {
-        !self.notified.contains(&Ledger::checksum(recipient))
+        !self
+            .notified
+            .contains(&Ledger::recipient_checksum(recipient))
             && self.notified.len() < RECIPIENTS_MAX
     }
 }
@@ -83,7 +85,9 @@ pub(crate) fn mark_suspicion_notified(rows: &mut Rows, recipient: &Key, now: Now
     if let Some(suspicion) = &mut variants.suspicion
         && suspicion.is_unsent_to(recipient)
     {
-        suspicion.notified.push(Ledger::checksum(recipient));
+        suspicion
+            .notified
+            .push(Ledger::recipient_checksum(recipient));
         variants.write(rows, now);
     }
 }
@@ -124,7 +128,7 @@ impl Variants {
     }
 
     /// Keeps the commands whose last due time `is_recent`, and returns whether any is left.
-    pub(crate) fn keep_commands(&mut self, is_recent: impl Fn(HostTime) -> bool) -> bool {
+    pub(crate) fn retain_recent_commands(&mut self, is_recent: impl Fn(HostTime) -> bool) -> bool {
         self.by_id.retain(|variant| is_recent(variant.last));
         self.by_text.retain(|variant| is_recent(variant.last));
         self.has_different_ids() || !self.by_text.is_empty()
@@ -154,7 +158,7 @@ impl Variants {
     }
 
     /// Raises or confirms the suspicion that `count` commands, among them `jobs`, are different jobs.
-    pub(crate) fn suspect(&mut self, jobs: [JobIdentity; 2], count: usize, due: HostTime) {
+    pub(crate) fn raise_suspicion(&mut self, jobs: [JobIdentity; 2], count: usize, due: HostTime) {
         let suspicion = self.suspicion.get_or_insert_with(|| Suspicion {
             first: due,
             ..Suspicion::default()

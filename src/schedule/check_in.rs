@@ -21,16 +21,17 @@ impl CheckIn {
     pub(crate) fn apply(&self, rows: &mut Rows, now: Now) -> ScheduleState {
         let stored_row = ScheduleRow::read(rows);
         let is_unknown_job = stored_row.is_none();
-        let mut row =
-            stored_row.unwrap_or_else(|| last_success::first_row(&self.key, &self.start, now));
+        let mut row = stored_row
+            .unwrap_or_else(|| last_success::new_schedule_row(&self.key, &self.start, now));
         let mut state = ScheduleState::from_records(&row, rows, now);
         let stored = state.job.records.clone();
 
         let holders = rules::holders(rows, now);
         let decision = decide(&state.job, self, &holders);
         let is_first_call = self.stage == Stage::Arriving && !self.start.admission.has_arrived;
-        let is_arriving_or_running = is_first_call || decision.begins_run(self.stage).is_some();
-        let answer = state.record(self.stage, decision, holders);
+        let is_arriving_or_running =
+            is_first_call || decision.token_of_new_run(self.stage).is_some();
+        let answer = state.record_check_in(self.stage, decision, holders);
 
         // The first invocation creates the job's schedule, unless the key has an earlier run that
         // still counts, as after `retire`. A new schedule would lack that run's success, and would
@@ -42,9 +43,9 @@ impl CheckIn {
         // invocation runs the job.
         if is_unknown_job && !has_had_its_run && is_arriving_or_running {
             row.clone().write(rows);
-            state.job.records.follow_line_of(&answer.start);
+            state.job.records.adopt_grace_and_offset(&answer.start);
             if is_turned_away_between_due_times(&answer) {
-                state.job.records.expect_after(now.store_time());
+                state.job.records.expect_runs_after(now.store_time());
             }
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.start) {
             row.set_times(answer.start.period(), answer.start.cron_expression());
@@ -75,13 +76,18 @@ fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
 
 impl ScheduleState {
     /// Notes an invocation in this copy of the records, which the caller stores.
-    fn record(&mut self, stage: Stage, decision: Decision, holders: Vec<Holder>) -> CheckedIn {
+    fn record_check_in(
+        &mut self,
+        stage: Stage,
+        decision: Decision,
+        holders: Vec<Holder>,
+    ) -> CheckedIn {
         let start = &decision.start;
         self.job
             .records
             .set_wrong_clock(decision.wrong_clock.clone());
         if stage == Stage::Arriving {
-            let record = self.job.records.record_or_add(start);
+            let record = self.job.records.due_record_or_add(start);
             if decision.takes_queue_place {
                 record.take_queue_place();
             }
@@ -94,13 +100,13 @@ impl ScheduleState {
 
         let mut start = decision.start.clone();
         self.exclude_interrupted_run_from_maintenance(&holders);
-        if let Some(token) = decision.begins_run(stage) {
+        if let Some(token) = decision.token_of_new_run(stage) {
             self.job.begin_run(&mut start, token);
         }
 
-        self.follow_block(&holders);
+        self.update_maintenance(&holders);
         self.extend_maintenance_to(&start, &holders);
-        self.follow_hang(&holders);
+        self.forget_obsolete_report(&holders);
 
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
         remarks.is_obstacle_reported =
@@ -109,7 +115,7 @@ impl ScheduleState {
         let skip_reason = decision.skip_reason.as_ref();
         start.admission.reports_interruption = skip_reason.is_some_and(SkipReason::is_out_of_tries)
             && !start.trigger.is_manual()
-            && self.reports_abandoned_run(&start, &holders);
+            && self.claim_abandoned_run_report(&start, &holders);
 
         remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
@@ -142,7 +148,7 @@ impl ScheduleState {
         }
 
         let run = self.job.interrupted_run_for(&answer.start, &[])?;
-        if run.token <= self.job.records.last_ended() {
+        if run.token <= self.job.records.last_ended_token() {
             return None;
         }
 
@@ -158,7 +164,7 @@ impl ScheduledJob {
     /// run's host in `start.admission.restart_of`.
     pub(super) fn begin_run(&mut self, start: &mut ScheduledStart, token: Token) {
         let is_manual = start.trigger.is_manual();
-        let limits_starts = start.policy.limits_starts();
+        let limits_starts = start.policy.limits_runs();
 
         if let Some(run) = self.interrupted_run_for(start, &[]) {
             self.records
@@ -167,7 +173,7 @@ impl ScheduledJob {
         }
 
         if !is_manual {
-            self.records.set_limits_starts(limits_starts);
+            self.records.set_has_try_limit(limits_starts);
             self.records.set_latest_start(start.policy.latest_start);
             self.records
                 .set_preferred_host(start.policy.preferred_host.clone());
@@ -181,7 +187,7 @@ impl ScheduledJob {
             };
             let next_due = |after| ScheduledStart::starting_at(start.every.clone(), after).next;
             self.records
-                .add_only_run(run, self.now.taken_as_host_time(), next_due);
+                .add_at_most_once_run(run, self.now.taken_as_host_time(), next_due);
         }
 
         if self.records.has_begun(start, token) {
@@ -190,7 +196,7 @@ impl ScheduledJob {
 
         // This invocation has the lock, so a run without a result was interrupted.
         let interruptions = self.runs_without_result(start);
-        let record = self.records.record_or_add(start);
+        let record = self.records.due_record_or_add(start);
         record.set_earlier_interruptions(interruptions);
         let run = Run {
             due: record.stamp.at,
@@ -234,7 +240,7 @@ mod tests {
             assert!(!key.state(135).job.is_overdue());
             assert!(key.state(136).job.is_overdue());
             key.run(&hourly(120), 0);
-            assert_eq!(key.state(121).missed(), None);
+            assert_eq!(key.state(121).last_gap(), None);
         }
     }
 

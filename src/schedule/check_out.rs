@@ -12,15 +12,15 @@ use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How long after a declaration a host may still have the old crontab.
-const DEPLOYMENT: Duration = HOUR;
+const DEPLOYMENT_WINDOW: Duration = HOUR;
 
 /// Records the end of a scheduled run. A duplicate report, or one that arrives after a later run's,
 /// does not overwrite newer records.
-pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, now: Now) {
+pub(crate) fn record_run_end(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, now: Now) {
     let stored = ScheduleRow::read(rows)
-        .unwrap_or_else(|| last_success::first_row(&entry.grant.key, start, now));
+        .unwrap_or_else(|| last_success::new_schedule_row(&entry.grant.key, start, now));
     let mut state = ScheduleState::from_records(&stored, rows, now);
-    if state.job.is_stale(entry, start) {
+    if state.job.is_stale_entry(entry, start) {
         return;
     }
 
@@ -35,7 +35,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, n
     let success = row.token();
     if job.was_edited_during(entry) {
         job.records.write(row, rows, now);
-    } else if let Some(followed) = job.if_straggler_were_followed(entry, start, &row, rows, now) {
+    } else if let Some(followed) = job.state_under_outdated_times(entry, start, &row, rows, now) {
         // If the deployment was aborted, the run's line stays in force, and may miss due times.
         if !start.trigger.is_manual() {
             followed.add_line_to_replaced(&mut coverage, &job, success);
@@ -49,22 +49,22 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, n
 
 /// Records the end of a run that has no due time. A success makes up for the last due time, but
 /// not for those before it.
-pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
+pub(crate) fn record_unscheduled_run_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let is_unscheduled_success = entry.succeeded() && entry.every.is_none();
     // Count the missed due times now, before `note_end` overwrites the previous success.
-    if is_unscheduled_success && let Some(mut before) = ScheduleState::of(rows, now) {
+    if is_unscheduled_success && let Some(mut before) = ScheduleState::from_rows(rows, now) {
         before.exclude_interrupted_run_from_maintenance(&rules::holders(rows, now));
 
         let began = before.job.now - entry.held;
         let start = ScheduledStart::starting_at(before.job.every(), began.taken_as_host_time());
         JobRecords::update(rows, now, |records| {
-            if let Some(gap) = before.missed_before(&start) {
+            if let Some(gap) = before.new_gap_before(&start) {
                 records.add_gap(gap);
             }
             // `note_end` marks a due time as done only if a run for it has ended, and that run may
             // have died.
             if records.run_for(&start).is_some() {
-                records.record_or_add(&start).settle();
+                records.due_record_or_add(&start).mark_done();
             }
         });
 
@@ -89,22 +89,22 @@ pub(crate) fn release(
     if released == Released::Released
         && let Some(entry) = entry
     {
-        note_unscheduled(rows, entry, now);
+        record_unscheduled_run_end(rows, entry, now);
     }
     released
 }
 
 impl ScheduledJob {
     /// Returns whether the end of this run or of a later one is recorded, so that the entry adds nothing.
-    fn is_stale(&self, entry: &Entry, start: &ScheduledStart) -> bool {
-        let Some(tried) = self.tried(start) else {
+    fn is_stale_entry(&self, entry: &Entry, start: &ScheduledStart) -> bool {
+        let Some(tried) = self.tried_due_for(start) else {
             return false;
         };
 
         // A success counts however late it is reported, if its due time is still open.
-        let settles_due_time =
-            entry.succeeded() && !tried.is_settled && tried.stamp == start.stamp();
-        entry.grant.token <= self.records.last_ended() && !settles_due_time
+        let completes_due_time =
+            entry.succeeded() && !tried.is_done && tried.stamp == start.stamp();
+        entry.grant.token <= self.records.last_ended_token() && !completes_due_time
     }
 
     /// Makes the invocation's due time the last tried one, so that the next result is recorded
@@ -112,10 +112,10 @@ impl ScheduledJob {
     pub(super) fn open_due_time(&mut self, start: &ScheduledStart) {
         // Each run after a success begins a new interval.
         let is_new_due_time = self
-            .tried(start)
-            .is_none_or(|tried| tried.is_settled && start.is_interval());
+            .tried_due_for(start)
+            .is_none_or(|tried| tried.is_done && start.is_interval());
         if is_new_due_time {
-            self.records.try_due(start.stamp());
+            self.records.set_last_tried_due(start.stamp());
         }
     }
 
@@ -138,7 +138,7 @@ impl ScheduledJob {
         );
 
         if entry.succeeded() {
-            self.records.record_or_add(start).settle();
+            self.records.due_record_or_add(start).mark_done();
         } else if uses_up_a_try(entry, start) {
             self.records.use_up_try();
         }
@@ -152,7 +152,7 @@ impl ScheduledJob {
             .run_for(start)
             .is_some_and(|run| run.token > entry.grant.token);
         if has_successor && start.end_cause != JobEndCause::Interrupted {
-            let record = self.records.record_or_add(start);
+            let record = self.records.due_record_or_add(start);
             record.set_earlier_interruptions(record.earlier_interruptions().saturating_sub(1));
         }
     }
@@ -172,7 +172,7 @@ impl ScheduledJob {
 
         row.set_times(start.period(), start.cron_expression());
         Resolution::forget_interval(&row, rows, now);
-        self.records.follow_line_of(start);
+        self.records.adopt_grace_and_offset(start);
         self.records.write(row, rows, now);
     }
 
@@ -187,10 +187,10 @@ impl ScheduledJob {
 
     /// Returns whether the job's times or grace have changed since `run` started.
     fn was_edited_during(&self, run: &Entry) -> bool {
-        self.records.edited_at() > Some(self.start_of(run))
+        self.records.edited_at() > Some(self.invocation_time_of(run))
     }
 
-    fn start_of(&self, run: &Entry) -> StoreTime {
+    fn invocation_time_of(&self, run: &Entry) -> StoreTime {
         self.now - run.held - run.waited.unwrap_or_default()
     }
 
@@ -205,7 +205,7 @@ impl ScheduledJob {
     /// |---|---|---|---|
     /// | 03:00, at 09:57 | hourly, at 10:00 | 03:00 and 11:00 | 03:00 |
     /// | 04:00, at 01:30 | 02:00, at 02:00 | 04:00 today and 02:00 tomorrow | 02:00 |
-    fn if_straggler_were_followed(
+    fn state_under_outdated_times(
         &self,
         run: &Entry,
         start: &ScheduledStart,
@@ -213,7 +213,8 @@ impl ScheduledJob {
         rows: &Rows,
         now: Now,
     ) -> Option<ScheduleState> {
-        let is_soon_after_edit = self.start_of(run) <= self.records.edited_at()? + DEPLOYMENT;
+        let is_soon_after_edit =
+            self.invocation_time_of(run) <= self.records.edited_at()? + DEPLOYMENT_WINDOW;
         let may_be_outdated = is_soon_after_edit || start.trigger.is_manual();
         if !may_be_outdated || self.has_times_of(start, row) {
             return None;
@@ -224,8 +225,8 @@ impl ScheduledJob {
         self.clone()
             .write_with_times_of(start, row.clone(), &mut followed, now);
 
-        let kept = ScheduleState::of(&kept, now)?;
-        ScheduleState::of(&followed, now)
+        let kept = ScheduleState::from_rows(&kept, now)?;
+        ScheduleState::from_rows(&followed, now)
             .filter(|followed| kept.job.is_expected_no_sooner_than(&followed.job))
     }
 
@@ -234,7 +235,7 @@ impl ScheduledJob {
     pub(crate) fn kept_other_times_than(&self, due: HostTime, end: StoreTime) -> bool {
         let was_edited = self.records.edited_at().is_some_and(|edit| edit <= end);
         let calendar = self.calendar.as_ref();
-        was_edited && calendar.is_some_and(|calendar| calendar.last(due) != due)
+        was_edited && calendar.is_some_and(|calendar| calendar.last_at_or_before(due) != due)
     }
 
     /// Returns whether the job is neither due, overdue nor failing sooner than by the `other` records.
@@ -351,7 +352,7 @@ mod tests {
     fn a_command_that_cannot_be_started_uses_up_no_try() {
         let mut key = TestKey::default();
         let entry = Entry::reported_by_others(&lease(1, 0), Ending::NotStarted, None);
-        note_run(&mut key.rows, &entry, &hourly(60), now(60));
+        record_run_end(&mut key.rows, &entry, &hourly(60), now(60));
         assert_eq!(failures(&key), 0);
         assert!(key.state(60).job.failed_at().is_some());
     }
@@ -369,7 +370,7 @@ mod tests {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 1), 3, &hourly(60), 61);
         assert!(is_open(&key, 62));
-        note_unscheduled(&mut key.rows, &exited(&lease(2, 1), 0), now(70));
+        record_unscheduled_run_end(&mut key.rows, &exited(&lease(2, 1), 0), now(70));
         assert!(!is_open(&key, 71));
         let mut trial = interval(100);
         trial.trigger = Trigger::Terminal;

@@ -18,7 +18,7 @@ use crate::records::journal::Missed;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The minimum time for which a replaced line is tracked. Tracking costs one write per success.
-const FOLLOWED: Duration = DAY.saturating_mul(60);
+const MIN_TRACKING_TIME: Duration = DAY.saturating_mul(60);
 
 impl ScheduleState {
     /// Returns the updated coverage after a run, and the gap that the run ends. `last_success` is
@@ -36,11 +36,11 @@ impl ScheduleState {
         }
 
         let mut lines = coverage.replaced_lines().to_vec();
-        if !coverage.knows_of(last_success) {
+        if !coverage.lines_know_of_success(last_success) {
             // Some successes did not update this record, and only the last is known. So assume that every
             // due time before it had a success.
             for line in &mut lines {
-                line.follow_until(self.job.since().taken_as_host_time(), |_| true);
+                line.advance_until(self.job.done_or_created_at().taken_as_host_time(), |_| true);
             }
         }
         if let Some(replaced) = self.line_replaced_by(start) {
@@ -50,7 +50,8 @@ impl ScheduleState {
         let mut gap = None;
         let mut token = last_success;
         if entry.succeeded() {
-            gap = self.follow_lines(&mut lines, &self.without_lead_of_clock(start, entry));
+            gap = self
+                .apply_success_to_lines(&mut lines, &self.clamp_start_to_store_clock(start, entry));
             coverage.set_overrun(self.overrun_after(entry, start));
             coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
@@ -58,10 +59,10 @@ impl ScheduleState {
             // The block may only have delayed this run, so it must not excuse the failure.
             && block.until > self.job.now.min(start.due_at.taken_as_store_time())
         {
-            coverage.set_maintenance(Some(block.after_failure(self.job.now)));
+            coverage.set_maintenance(Some(block.starting_after_failure(self.job.now)));
         }
 
-        lines.retain(|line| line.is_followed(self.job.now));
+        lines.retain(|line| line.is_tracked(self.job.now));
         coverage.set_replaced_lines(lines, token);
         (coverage, gap)
     }
@@ -101,18 +102,18 @@ impl ScheduleState {
             .job
             .first_open_in_current_schedule()
             .taken_as_host_time();
-        ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next)
+        ReplacedLine::new(&self.job.records, calendar.to_string(), self.job.now, next)
     }
 
     /// Moves the invocation time of an interval job back to the latest that the store's clock
     /// allows. The host's clock is unchecked for intervals, and a fast clock would invent a gap.
     /// The store gives only an upper bound, because the report of the run's end may have been
     /// delayed.
-    fn without_lead_of_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
+    fn clamp_start_to_store_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
         let waited = entry.waited.unwrap_or_default();
         let latest = (self.job.now - entry.held - waited).taken_as_host_time();
         if start.is_interval() && start.started > latest {
-            return start.moved(start.every.clone(), latest);
+            return start.rescheduled(start.every.clone(), latest);
         }
         start.clone()
     }
@@ -136,13 +137,13 @@ impl ScheduleState {
         let records = self.job.records.due_times();
         let was_started = records.iter().any(|record| record.stamp.at == line.next);
         if !was_started && let Some(success) = self.job.last_success_before(start) {
-            line.follow_until(success, |_| true);
+            line.advance_until(success, |_| true);
         }
         Some(line)
     }
 
     /// Applies a success to the replaced lines, and returns the gap that it ends.
-    fn follow_lines(
+    fn apply_success_to_lines(
         &self,
         lines: &mut Vec<ReplacedLine>,
         start: &ScheduledStart,
@@ -150,15 +151,15 @@ impl ScheduleState {
         let gap = match lines.iter().position(|line| line.is_line_of(start)) {
             Some(index) => {
                 let own_line = lines.remove(index);
-                self.missed_by(&own_line, start)
+                self.gap_of_replaced_line(&own_line, start)
             }
-            None => self.missed_before(start),
+            None => self.new_gap_before(start),
         };
 
         // Lines that share runs also share gaps. Excuse due times in `gap`, to report them only
         // once.
         for line in lines {
-            line.follow_until(start.due_at, |other| {
+            line.advance_until(start.due_at, |other| {
                 gap.is_some_and(|gap| is_in_gap(other, gap))
             });
         }
@@ -166,7 +167,7 @@ impl ScheduleState {
     }
 
     /// Returns the due times that a replaced line has missed before `start`, its own next success.
-    fn missed_by(&self, line: &ReplacedLine, start: &ScheduledStart) -> Option<Missed> {
+    fn gap_of_replaced_line(&self, line: &ReplacedLine, start: &ScheduledStart) -> Option<Missed> {
         // This host may be in a different time zone from the host that last ran the line.
         let expected = ScheduledStart::starting_at(start.every.clone(), line.next);
         let first = if line.next < expected.due_at + expected.spacing() / 2 {
@@ -175,11 +176,11 @@ impl ScheduleState {
             expected.next
         };
 
-        let lately = Missed::between(first.taken_as_store_time(), start);
+        let lately = Missed::before_start(first.taken_as_store_time(), start);
         let gap = Missed::join(line.missed, lately)?;
 
         // A repeated call to the store computes the same gap again.
-        let is_known = self.missed().is_some_and(|known| known.last == gap.last);
+        let is_known = self.last_gap().is_some_and(|known| known.last == gap.last);
         if is_known { None } else { Some(gap) }
     }
 }
@@ -187,7 +188,7 @@ impl ScheduleState {
 /// Returns whether the due time of `start` lies in another line's gap, or near enough to share a run
 /// with its first or last due time.
 fn is_in_gap(start: &ScheduledStart, gap: Missed) -> bool {
-    let earliest = start.earliest();
+    let earliest = start.cover_window_start();
     let latest = start.due_at + start.due_at.since(earliest);
     gap.last.taken_as_host_time() > earliest && gap.first.taken_as_host_time() < latest
 }
@@ -195,7 +196,7 @@ fn is_in_gap(start: &ScheduledStart, gap: Missed) -> bool {
 impl ReplacedLine {
     fn calendar(&self) -> Option<Calendar> {
         let calendar = self.cron_expression().parse::<Calendar>().ok()?;
-        Some(calendar.or_at_offset(self.zone_offset(), self.next))
+        Some(calendar.with_default_offset(self.zone_offset(), self.next))
     }
 
     fn has_fields_of(&self, other: &Calendar) -> bool {
@@ -213,8 +214,8 @@ impl ReplacedLine {
     /// moved by a few hours and back has missed nothing, but Monday's run does not cover Sunday's.
     /// For lines that alternate, the limit is the one by which invocations share a run
     /// (`ScheduledStart::cover_window_start`).
-    fn reach(&self, start: &ScheduledStart) -> Duration {
-        let sharing_limit = start.due_at.since(start.earliest());
+    fn cover_distance(&self, start: &ScheduledStart) -> Duration {
+        let sharing_limit = start.due_at.since(start.cover_window_start());
         if self.alternates {
             sharing_limit
         } else {
@@ -224,17 +225,17 @@ impl ReplacedLine {
 
     /// Returns whether the line is still tracked. A rare line is tracked for longer: it may miss
     /// two due times, and run again at the third.
-    fn is_followed(&self, now: StoreTime) -> bool {
+    fn is_tracked(&self, now: StoreTime) -> bool {
         let Some(calendar) = self.calendar() else {
             return false;
         };
-        let third_due_time = (0..3).fold(self.since, |at, _| calendar.next(at));
-        now <= third_due_time.max(self.since + FOLLOWED)
+        let third_due_time = (0..3).fold(self.since, |at, _| calendar.next_after(at));
+        now <= third_due_time.max(self.since + MIN_TRACKING_TIME)
     }
 
     /// Advances through this line's due times up to another line's `success`. A due time counts as missed
     /// unless that success covers it, or it `is_excused`.
-    fn follow_until(&mut self, success: HostTime, is_excused: impl Fn(&ScheduledStart) -> bool) {
+    fn advance_until(&mut self, success: HostTime, is_excused: impl Fn(&ScheduledStart) -> bool) {
         let Some(calendar) = self.calendar() else {
             return;
         };
@@ -242,25 +243,25 @@ impl ReplacedLine {
         let mut start = ScheduledStart::starting_at(Every::Calendar(calendar.clone()), self.next);
         start.policy.grace = self.grace();
         for _ in 0..MISSED_MAX {
-            let reach = self.reach(&start);
+            let reach = self.cover_distance(&start);
             if success <= start.due_at - reach {
                 self.next = start.due_at;
                 return;
             }
             if success >= start.due_at + reach && !is_excused(&start) {
-                let missed = Missed::once(start.due_at.taken_as_store_time());
+                let missed = Missed::single(start.due_at.taken_as_store_time());
                 self.missed = Missed::join(self.missed, Some(missed));
             }
-            start = start.following();
+            start = start.for_next_due_time();
         }
-        self.next = calendar.next(success);
+        self.next = calendar.next_after(success);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::check_out::note_unscheduled;
+    use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::fixtures::{TestKey, at, exited, lease, now, start_of_line};
 
     /// 4 January 1970 is a Sunday.
@@ -287,7 +288,7 @@ mod tests {
     }
 
     fn gap(key: &TestKey) -> Option<(u64, StoreTime, StoreTime)> {
-        let gap = key.state(minute(40, 0)).missed()?;
+        let gap = key.state(minute(40, 0)).last_gap()?;
         Some((gap.count, gap.first, gap.last))
     }
 
@@ -319,7 +320,7 @@ mod tests {
     #[test]
     fn a_success_that_the_record_has_not_seen_excuses_the_due_times_before_it() {
         let mut key = with_two_lines([2, 3]);
-        note_unscheduled(&mut key.rows, &exited(&lease(99, 0), 0), now(minute(6, 5)));
+        record_unscheduled_run_end(&mut key.rows, &exited(&lease(99, 0), 0), now(minute(6, 5)));
         run(&mut key, WEEKDAYS, minute(8, 0));
         assert_eq!(gap(&key), Some((1, at(minute(7, 0)), at(minute(7, 0)))));
     }
@@ -332,7 +333,7 @@ mod tests {
             run(&mut key, "0 2 * * *", minute(day, 0));
         }
         run(&mut key, "20 2 * * *", minute(7, 20));
-        let total = key.state(minute(8, 0)).missed().map(|gap| gap.total);
+        let total = key.state(minute(8, 0)).last_gap().map(|gap| gap.total);
         assert_eq!(total, Some(2));
     }
 

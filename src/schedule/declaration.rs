@@ -61,17 +61,17 @@ impl DeclaredJob {
 
     /// Returns the new schedule and the moment from which it applies, or `None` if it is already
     /// stored.
-    fn times_that_replace(&self, job: &ScheduledJob) -> Option<(Every, StoreTime)> {
+    fn replacement_schedule(&self, job: &ScheduledJob) -> Option<(Every, StoreTime)> {
         match (&job.calendar, &self.every) {
             (Some(stored), Every::Calendar(own)) if stored.fields() == own.fields() => {
-                let from = before_open_due_time(job);
-                let calendar = self.zone_that_replaces(stored, job, from)?;
+                let from = moment_before_open_due_time(job);
+                let calendar = self.calendar_in_new_zone(stored, job, from)?;
                 Some((Every::Calendar(calendar), from))
             }
-            (None, Every::Interval(length)) if job.interval() == *length => None,
+            (None, Every::Interval(interval)) if job.interval() == *interval => None,
             // The job's failure has not been reported yet, so the grace must not restart.
             _ if job.failed_at().is_some() && job.may_recover_within_grace() => {
-                Some((self.every.clone(), before_open_due_time(job)))
+                Some((self.every.clone(), moment_before_open_due_time(job)))
             }
             _ => Some((self.every.clone(), job.now)),
         }
@@ -81,14 +81,16 @@ impl DeclaredJob {
     /// if the crontab's possible zones include it and have not changed. Otherwise the zone in which
     /// the job is due last wins, to avoid a false alarm. Unless `--every` names the zone, that may be
     /// the stored zone too, because the crontab may be declared from a machine in another zone.
-    fn zone_that_replaces(
+    fn calendar_in_new_zone(
         &self,
         stored: &Calendar,
         job: &ScheduledJob,
         from: StoreTime,
     ) -> Option<Calendar> {
-        let stored_due = stored.next(from);
-        let is_possible = self.calendars().any(|it| it.next(from) == stored_due);
+        let stored_due = stored.next_after(from);
+        let is_possible = self
+            .calendars()
+            .any(|calendar| calendar.next_after(from) == stored_due);
         if is_possible
             && !job
                 .records
@@ -97,8 +99,10 @@ impl DeclaredJob {
             return None;
         }
 
-        let due_last = self.calendars().max_by_key(|it| it.next(from))?;
-        if self.names_zone || due_last.next(from) > stored_due {
+        let due_last = self
+            .calendars()
+            .max_by_key(|calendar| calendar.next_after(from))?;
+        if self.names_zone || due_last.next_after(from) > stored_due {
             Some(due_last.clone())
         } else {
             None
@@ -108,9 +112,11 @@ impl DeclaredJob {
 
 /// Returns a moment up to half a period before the first due time without a success. Counting from there
 /// keeps that run expected, even if an edit or a new zone moves it into the past.
-fn before_open_due_time(job: &ScheduledJob) -> StoreTime {
+fn moment_before_open_due_time(job: &ScheduledJob) -> StoreTime {
     let open = job.first_open_due_time();
-    (open - job.period(open) / 2).max(job.since()).min(job.now)
+    (open - job.period(open) / 2)
+        .max(job.done_or_created_at())
+        .min(job.now)
 }
 
 /// Expects a job from its next due time on.
@@ -126,14 +132,14 @@ pub(crate) fn declare(
     let is_known = stored_row.is_some();
     let mut row = stored_row.unwrap_or_else(|| {
         let start = ScheduledStart::starting_at(job.every.clone(), declared_at);
-        last_success::first_row(key, &start, now)
+        last_success::new_schedule_row(key, &start, now)
     });
     let stored =
         ScheduleState::from_records(&row, rows, now).with_holders(&rules::holders(rows, now));
     let mut records = stored.job.records.clone();
 
     let new_times = if is_known {
-        job.times_that_replace(&stored.job)
+        job.replacement_schedule(&stored.job)
     } else {
         Some((job.every.clone(), now.store_time()))
     };
@@ -151,7 +157,7 @@ pub(crate) fn declare(
         Resolution::forget_interval(&row, rows, now);
         row.set_times(start.period(), start.cron_expression());
         row.write(rows);
-        records.follow_line_of(&start);
+        records.adopt_grace_and_offset(&start);
     }
 
     records.declare(
@@ -167,11 +173,11 @@ pub(crate) fn declare(
     records.set_latest_start(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
 
-    if let Some(mut declared) = ScheduleState::of(rows, now) {
+    if let Some(mut declared) = ScheduleState::from_rows(rows, now) {
         if has_new_times {
             declared.forget_that_line_was_replaced();
         }
-        declared.keep_verdict_on_maintenance(&stored);
+        declared.keep_due_time_in_maintenance(&stored);
         declared.coverage.write(rows, now);
     }
 }
@@ -355,7 +361,7 @@ mod tests {
                 assert!(key.state(167).job.was_due_after(at(121)));
             }
             key.run(&fixtures::start_of_line("web-1", OFTEN, success), 0);
-            let gap = key.state(success).missed().expect("a gap");
+            let gap = key.state(success).last_gap().expect("a gap");
             (gap.count, gap.first, gap.last)
         };
         assert_eq!(missed(true, 165), (1, at(120), at(120)));
@@ -413,7 +419,7 @@ mod tests {
             );
             crate::schedule::note_block(&mut key.rows, now(blocked_at));
             declare_on(&mut key, "web-1", AT_HALF_PAST, 160);
-            key.state(160).excusing_maintenance().is_some()
+            key.state(160).end_of_excusing_maintenance().is_some()
         };
         assert!(is_excused(60, 110), "the new times begin before the block");
         assert!(!is_excused(100, 125), "they begin within it");
@@ -442,6 +448,6 @@ mod tests {
         declare_on(&mut key, "web-1", &format!("CRON_TZ=UTC {MOVED}"), 144);
         key.run(&hourly(150), 0);
         key.run(&fixtures::start_of_line("web-1", MOVED, 200), 0);
-        assert_eq!(key.state(201).missed(), None);
+        assert_eq!(key.state(201).last_gap(), None);
     }
 }

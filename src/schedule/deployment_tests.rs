@@ -95,7 +95,7 @@ impl Job {
         let mut pages = BTreeSet::new();
         for minute in (from..until).step_by(STEP as usize) {
             let moment: StoreTime = at(minute);
-            if calendar.last(moment) == moment {
+            if calendar.last_at_or_before(moment) == moment {
                 self.run_by_cron(fields, minute);
             }
             if self.key.state(minute).job.is_overdue() {
@@ -198,7 +198,7 @@ fn false_pages(
     let pages = job.follow(in_force, next, end);
     if pages.is_empty() {
         assert_eq!(
-            job.key.state(end).missed(),
+            job.key.state(end).last_gap(),
             None,
             "{straggler:?}, {rollback:?}"
         );
@@ -420,7 +420,7 @@ fn a_straggler_that_is_stopped_and_resolved_is_not_started_again() {
 
             job.follow(in_force, minute, minute + DAY);
             assert!(
-                job.key.state(minute + DAY).job.since() > at(minute),
+                job.key.state(minute + DAY).job.done_or_created_at() > at(minute),
                 "{cell}"
             );
         },
@@ -554,7 +554,7 @@ fn runs_that_are_lost_after_an_aborted_canary_are_reported_by_the_next_one() {
     job.run_by_cron(HOURLY, 10 * HOUR);
 
     job.run_by_cron(HOURLY, 15 * HOUR);
-    let gap = job.key.state(15 * HOUR).missed().expect("a gap");
+    let gap = job.key.state(15 * HOUR).last_gap().expect("a gap");
     assert_eq!((gap.first, gap.count), (at(11 * HOUR), 4));
 }
 
@@ -597,7 +597,7 @@ fn a_declared_return_to_earlier_times_invents_no_missed_runs() {
 
     job.declare(OFTEN, 2 * DAY + 12 * HOUR + 32);
     job.run_by_cron(OFTEN, 2 * DAY + 14 * HOUR + 10);
-    assert_eq!(job.key.state(2 * DAY + 15 * HOUR).missed(), None);
+    assert_eq!(job.key.state(2 * DAY + 15 * HOUR).last_gap(), None);
 }
 
 #[test]
@@ -614,7 +614,7 @@ fn only_a_declaration_that_changes_the_times_forgets_a_line_that_alternates() {
 
         job.declare(declared, 5 * DAY + 2 * HOUR + 20);
         job.run_by_cron(LATER, 5 * DAY + 2 * HOUR + 45);
-        let gap = job.key.state(5 * DAY + 3 * HOUR).missed();
+        let gap = job.key.state(5 * DAY + 3 * HOUR).last_gap();
         assert_eq!(gap.map(|gap| gap.count), missed, "{declared}");
     }
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::decision::due::{HOUR, MINUTE};
 use super::decision::job::ScheduledJob;
 use super::{
-    CheckIn, CheckedIn, Every, Mismatch, ScheduleState, ScheduledStart, Stage, Warning, note_run,
+    CheckIn, CheckedIn, Every, Mismatch, ScheduleState, ScheduledStart, Stage, Warning,
+    record_run_end,
 };
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -145,7 +146,7 @@ impl TestKey {
     }
 
     pub(super) fn state(&self, minute: u32) -> ScheduleState {
-        ScheduleState::of(&self.rows, now(minute)).expect("a schedule")
+        ScheduleState::from_rows(&self.rows, now(minute)).expect("a schedule")
     }
 
     /// Lets an invocation arrive whose host agrees with the store about the time.
@@ -174,7 +175,7 @@ impl TestKey {
         start: &ScheduledStart,
         minute: u32,
     ) {
-        note_run(&mut self.rows, &exited(run, status), start, now(minute));
+        record_run_end(&mut self.rows, &exited(run, status), start, now(minute));
     }
 
     /// Lets an invocation arrive, get the key, and exit at once with `status`.
@@ -185,7 +186,7 @@ impl TestKey {
         let start = self.arrive(start).start;
         let decision = self.apply(&start, Stage::Granted(run.grant.token), now);
         assert_eq!(decision.skip_reason, None);
-        note_run(&mut self.rows, &exited(&run, status), &start, now);
+        record_run_end(&mut self.rows, &exited(&run, status), &start, now);
     }
 
     /// Gives the key to somebody else for one minute.

@@ -11,7 +11,7 @@ use crate::lock::{Holder, State, Token};
 
 impl ScheduleState {
     /// Clears the record of a report once the block is gone, or the run has finished or been replaced.
-    pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
+    pub(super) fn forget_obsolete_report(&mut self, holders: &[Holder]) {
         let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
         self.coverage
             .forget_run_report(|run| interrupted != Some(run) && !is_in_force(run, holders));
@@ -26,24 +26,28 @@ impl ScheduleState {
 
         let is_of_job = self.job.is_lease_of_job(run, Some(start));
         let run_of_job = is_of_job.then_some(run.grant.token);
-        !self.reports(run_of_job, start)
+        !self.claim_daily_report(run_of_job, start)
     }
 
     /// Returns whether this invocation has to report the interrupted run. Called when the job is
     /// out of tries, so the invocation cannot rerun it.
-    pub(super) fn reports_abandoned_run(
+    pub(super) fn claim_abandoned_run_report(
         &mut self,
         start: &ScheduledStart,
         holders: &[Holder],
     ) -> bool {
         match self.job.interrupted_run_for(start, holders) {
-            Some(run) => self.reports(Some(run.token), start),
+            Some(run) => self.claim_daily_report(Some(run.token), start),
             None => false,
         }
     }
 
     /// Returns whether this invocation is the one to report `run` today, and records it if so.
-    pub(super) fn reports(&mut self, run: Option<Token>, start: &ScheduledStart) -> bool {
+    pub(super) fn claim_daily_report(
+        &mut self,
+        run: Option<Token>,
+        start: &ScheduledStart,
+    ) -> bool {
         let has_expired = |reported| start.is_a_day_after(reported);
         self.coverage
             .claim_run_report(run, start.identity.id, start.started, has_expired)

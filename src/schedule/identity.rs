@@ -1,6 +1,6 @@
 //! What identifies a scheduled job, so that two jobs under one key can be told apart.
 
-use crate::lock::{Claimant, fit};
+use crate::lock::{Claimant, fit_to_column};
 use crate::records::{JobIdentity, Origin};
 
 /// The longest stored command, and the longest other name, in characters.
@@ -16,8 +16,9 @@ const TIMESTAMP_DIGITS: usize = 10;
 impl JobIdentity {
     /// `command` is the same as for [`Origin::new`]. Only its checksum is kept.
     pub(crate) fn new(who: &Claimant, command: &str, schema: Option<&str>) -> Self {
-        let schema = without_default(schema);
-        let constant = constant_part(&fit(command), &who.host) + schema.unwrap_or_default();
+        let schema = non_default_schema(schema);
+        let constant =
+            constant_part(&fit_to_column(command), &who.host) + schema.unwrap_or_default();
         Self {
             id: crc32fast::hash(constant.as_bytes()),
             command: shortened(&who.command, COMMAND_MAX),
@@ -40,7 +41,7 @@ impl Origin {
     /// `command` must be untruncated, with its passwords masked: a digest would allow guessing
     /// them. `machine` distinguishes the clones of a host.
     pub(crate) fn new(host: &str, machine: &str, command: &str, schema: Option<&str>) -> Self {
-        let schema = without_default(schema).unwrap_or_default();
+        let schema = non_default_schema(schema).unwrap_or_default();
         Self {
             machine: digest(&[host, machine]),
             command: digest(&[command, schema]),
@@ -55,7 +56,7 @@ fn digest(parts: &[&str]) -> u32 {
     crc32fast::hash(parts.join("\0").as_bytes())
 }
 
-fn without_default(schema: Option<&str>) -> Option<&str> {
+fn non_default_schema(schema: Option<&str>) -> Option<&str> {
     schema.filter(|name| *name != "public")
 }
 
@@ -77,7 +78,7 @@ fn without_domain(host: &str) -> &str {
 /// Removes what differs between the invocations of one job: the host's name, and dates, times and
 /// other long numbers.
 fn constant_part(command: &str, host: &str) -> String {
-    without_numbers(&without_host(command, host), is_long)
+    without_numbers(&without_host(command, host), is_long_number)
 }
 
 fn without_host(command: &str, host: &str) -> String {
@@ -86,21 +87,21 @@ fn without_host(command: &str, host: &str) -> String {
 
 /// Removes each number that passes a test. A number may have separators, as `2027-01-05` has.
 fn without_numbers(text: &str, is_removed: fn(&[char]) -> bool) -> String {
-    let letters = Vec::from_iter(text.chars());
+    let chars = Vec::from_iter(text.chars());
     // Each number is a group, and so is each other character.
-    letters
+    chars
         .chunk_by(|a, b| is_part_of_number(*a) && is_part_of_number(*b))
         .filter(|group| !is_removed(group))
         .flatten()
         .collect()
 }
 
-fn is_part_of_number(letter: char) -> bool {
-    letter.is_ascii_digit() || "-:._".contains(letter)
+fn is_part_of_number(c: char) -> bool {
+    c.is_ascii_digit() || "-:._".contains(c)
 }
 
 /// A short number is part of a job's id, because `--shard 2` tells jobs apart.
-fn is_long(number: &[char]) -> bool {
+fn is_long_number(number: &[char]) -> bool {
     number.iter().filter(|c| c.is_ascii_digit()).count() >= LONG_NUMBER_DIGITS
 }
 

@@ -45,7 +45,7 @@ impl ScheduleState {
 
     /// Returns the length of the longest recent success that the records know of.
     pub(crate) fn longest_success(&self) -> Option<Duration> {
-        let long_run = self.long_run().map(LongRun::took);
+        let long_run = self.long_run().map(LongRun::duration);
         long_run.max(self.job.records.last_duration())
     }
 
@@ -63,7 +63,7 @@ impl ScheduleState {
         let known = self.long_run();
         let earlier = known.unwrap_or_default();
         let took = to_millis(success.held);
-        let longest = to_millis(earlier.took());
+        let longest = to_millis(earlier.duration());
         let is_longer = took > longest.saturating_add(longest / 4);
         let confirms = took >= longest / 2 && self.job.now.since(earlier.ended) >= DAY;
 
@@ -71,7 +71,10 @@ impl ScheduleState {
         if success.held <= MINUTE || !(is_longer || confirms) {
             return known;
         }
-        Some(LongRun::new(success.held.max(earlier.took()), self.job.now))
+        Some(LongRun::new(
+            success.held.max(earlier.duration()),
+            self.job.now,
+        ))
     }
 
     /// Counts the due times that have passed during a successful run.
@@ -122,9 +125,13 @@ impl ScheduleState {
 /// Returns whether a run is expected to outlast a due time. A job that is due more often than
 /// hourly usually has a lock for just that reason. Other jobs must allow for it with `--timeout` or
 /// `--grace`.
-fn expects_overrun(start: &ScheduledStart, run: &Entry, length: Duration) -> bool {
-    let has_timeout = run.grant.owner.time_limit().is_some_and(|it| it.is_own);
-    start.spacing() < HOUR || has_timeout || start.policy.grace >= Some(length)
+fn expects_overrun(start: &ScheduledStart, run: &Entry, duration: Duration) -> bool {
+    let has_timeout = run
+        .grant
+        .owner
+        .time_limit()
+        .is_some_and(|limit| limit.is_own);
+    start.spacing() < HOUR || has_timeout || start.policy.grace >= Some(duration)
 }
 
 #[cfg(test)]
@@ -172,7 +179,7 @@ mod tests {
         let mut with_timeout = lease(1, 95);
         with_timeout.grant.owner =
             crate::lock::Owner::generate().with_time_limit(crate::lock::TimeLimit {
-                length: 2 * HOUR,
+                duration: 2 * HOUR,
                 is_own: true,
             });
         for (run, start) in [
@@ -196,6 +203,6 @@ mod tests {
         assert_eq!(count(&key), Some(3));
         key.check_out(&lease(3, 1), 0, &hourly(300), 311);
         assert_eq!(count(&key), Some(2));
-        assert_eq!(key.state(400).missed(), None);
+        assert_eq!(key.state(400).last_gap(), None);
     }
 }

@@ -21,24 +21,25 @@ use crate::system::moment::StoreTime;
 /// Brings the records of a scheduled job or a service up to date with its block.
 pub(crate) fn note_block(rows: &mut Rows, now: Now) {
     Service::note_block(rows, now);
-    if let Some(mut state) = ScheduleState::of(rows, now) {
-        state.follow_block(&rules::holders(rows, now));
+    if let Some(mut state) = ScheduleState::from_rows(rows, now) {
+        state.update_maintenance(&rules::holders(rows, now));
         state.coverage.write(rows, now);
     }
 }
 
 impl ScheduleState {
     /// Stores the window as `holders`, the key's leases and blocks, now show it.
-    pub(super) fn follow_block(&mut self, holders: &[Holder]) {
+    pub(super) fn update_maintenance(&mut self, holders: &[Holder]) {
         self.coverage
-            .set_maintenance(self.maintenance_after(holders));
+            .set_maintenance(self.updated_maintenance(holders));
     }
 
     /// Extends the window back to a due time whose first invocation came late, but within the
     /// grace, and was blocked. For example: due at 02:00, blocked from 02:05, invoked at 02:10.
     pub(super) fn extend_maintenance_to(&mut self, start: &ScheduledStart, holders: &[Holder]) {
-        let record = self.job.records.record(start);
-        let is_first_start = record.is_some_and(|it| it.started() == start.started)
+        let record = self.job.records.due_record(start);
+        let is_first_start = record
+            .is_some_and(|record| record.first_started_at() == start.started)
             && self.job.records.run_for(start).is_none();
 
         // An interval job has no fixed due times, so use the one that the store expects: one
@@ -68,12 +69,12 @@ impl ScheduleState {
     /// Extends the window back if a change of time zone has moved the first open due time out of
     /// it. The state `before` the change decides whether that due time is excused, because cron
     /// used the old times.
-    pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
+    pub(super) fn keep_due_time_in_maintenance(&mut self, before: &Self) {
         let old = before.job.first_open_due_time();
         let new = self.job.first_open_due_time();
         if let Some(mut maintenance) = self.coverage.maintenance()
-            && before.is_maintenance(old, old)
-            && !self.is_maintenance(new, new)
+            && before.is_covered_by_maintenance(old, old)
+            && !self.is_covered_by_maintenance(new, new)
         {
             maintenance.from = maintenance.from.min(new);
             self.coverage.set_maintenance(Some(maintenance));
@@ -82,7 +83,7 @@ impl ScheduleState {
 
     /// Returns the stored window, brought up to date with the block among `holders`, if there is
     /// one.
-    fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
+    fn updated_maintenance(&self, holders: &[Holder]) -> Option<Maintenance> {
         let known = self.coverage.maintenance();
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
             // The block may have been removed early.
@@ -108,14 +109,14 @@ impl ScheduleState {
 
         let maintenance = Maintenance::new(from, until);
         match self.job.failed_at() {
-            Some(failed_at) => Some(maintenance.after_failure(failed_at)),
+            Some(failed_at) => Some(maintenance.starting_after_failure(failed_at)),
             None => Some(maintenance),
         }
     }
 
     /// Returns whether [`note_block`] would change anything.
     pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
-        self.maintenance_after(holders) != self.coverage.maintenance()
+        self.updated_maintenance(holders) != self.coverage.maintenance()
     }
 
     /// Returns whether another invocation has reported the block. If not, records this one as the
@@ -129,17 +130,17 @@ impl ScheduleState {
             Some(block) if block.is_maintenance() => {
                 !self.coverage.claim_maintenance_report(start.identity.id)
             }
-            Some(block) => !self.reports(Some(block.grant.token), start),
+            Some(block) => !self.claim_daily_report(Some(block.grant.token), start),
             None => false,
         }
     }
 
     /// Returns the end of the window, if maintenance is why the job is overdue: the first open due
     /// time lies in the window, and the job has had no chance to succeed since.
-    pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
+    pub(crate) fn end_of_excusing_maintenance(&self) -> Option<StoreTime> {
         let until = self.end_of_maintenance()?;
         let due_at = self.job.first_open_due_time();
-        if due_at > until || !self.is_maintenance(due_at, due_at) {
+        if due_at > until || !self.is_covered_by_maintenance(due_at, due_at) {
             return None;
         }
 
@@ -158,7 +159,11 @@ impl ScheduleState {
 
     /// Returns the due time that a block ending at `end` only delays: the hosts are still waiting
     /// for the lock then, so one of them will run the job.
-    pub(crate) fn put_off_until(&self, end: StoreTime, is_running: bool) -> Option<StoreTime> {
+    pub(crate) fn due_time_delayed_by_block(
+        &self,
+        end: StoreTime,
+        is_running: bool,
+    ) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.last_open_due_time(end)?;
         let has_had_its_run =
@@ -170,7 +175,7 @@ impl ScheduleState {
     }
 
     /// Returns whether all due times from `first` to `last` lie in the window.
-    pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
+    pub(super) fn is_covered_by_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
         self.coverage.maintenance().is_some_and(|maintenance| {
             // Cron invokes dblock a little after the due time, so a block placed within that minute
             // still stops the run.
@@ -182,7 +187,7 @@ impl ScheduleState {
 impl Maintenance {
     /// Moves the beginning of the window past a failure, so that a block placed right after a
     /// failed run does not excuse that run's due time.
-    pub(super) fn after_failure(mut self, failed_at: StoreTime) -> Self {
+    pub(super) fn starting_after_failure(mut self, failed_at: StoreTime) -> Self {
         self.from = self.from.max(failed_at + MINUTE);
         self
     }
@@ -258,11 +263,11 @@ mod tests {
         note_block(&mut key.rows, now(70));
         rules::unblock(&mut key.rows, now(200));
         note_block(&mut key.rows, now(200));
-        assert_eq!(key.state(255).excusing_maintenance(), Some(at(200)));
+        assert_eq!(key.state(255).end_of_excusing_maintenance(), Some(at(200)));
         let mut later = key.state(256);
-        assert_eq!(later.excusing_maintenance(), None);
+        assert_eq!(later.end_of_excusing_maintenance(), None);
         later.job.running = Some(16 * MINUTE);
-        assert_eq!(later.excusing_maintenance(), Some(at(200)));
+        assert_eq!(later.end_of_excusing_maintenance(), Some(at(200)));
     }
 
     #[test]
@@ -289,7 +294,8 @@ mod tests {
     #[test]
     fn a_block_only_delays_a_run_if_it_ends_within_half_a_period_after_the_due_time() {
         let state = TestKey::with_successes(&[60]).state(70);
-        let put_off = [80, 125, 150, 151, 190].map(|end| state.put_off_until(at(end), false));
+        let put_off =
+            [80, 125, 150, 151, 190].map(|end| state.due_time_delayed_by_block(at(end), false));
         assert_eq!(
             put_off,
             [None, Some(at(120)), Some(at(120)), None, Some(at(180))]
@@ -317,7 +323,7 @@ mod tests {
         let (mut key, mut hurried) = (TestKey::default(), hourly(60));
         hurried.policy.latest_start = Some(5 * MINUTE);
         key.run(&hurried, 0);
-        let put_off = [125, 126].map(|end| key.state(70).put_off_until(at(end), false));
+        let put_off = [125, 126].map(|end| key.state(70).due_time_delayed_by_block(at(end), false));
         assert_eq!(put_off, [Some(at(120)), None]);
     }
 

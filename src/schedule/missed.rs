@@ -27,7 +27,7 @@ pub(crate) enum MissKind {
 
 impl ScheduleState {
     /// Returns the due times that were missed before a later success.
-    pub(crate) fn missed(&self) -> Option<Missed> {
+    pub(crate) fn last_gap(&self) -> Option<Missed> {
         self.job.records.last_gap()
     }
 
@@ -50,14 +50,14 @@ impl ScheduleState {
         let resolution = job.records.resolution.as_ref();
         // A host with a fast clock may have finished before that due time.
         let by_fast_clock = at + default_grace(job.period(job.first_open_due_time()));
-        if resolution.is_some_and(|it| it.at >= at)
+        if resolution.is_some_and(|resolution| resolution.at >= at)
             && !job.may_have_begun(job.first_open_due_time(), by_fast_clock)
         {
             return false;
         }
 
         // The schedule was created again after the success, as after `retire`.
-        if !job.records.was_ever_settled() && job.since() > at {
+        if !job.records.has_success_or_resolution() && job.done_or_created_at() > at {
             return false;
         }
 
@@ -103,15 +103,16 @@ impl ScheduleState {
             .rfind(|record| record.stamp.at == run.due);
         // After a resolution, or a success without `--every`, the interrupted run is still recorded
         // as the last run.
-        let is_settled = record.is_some_and(DueRecord::is_settled)
-            || (job.records.was_ever_settled() && job.since() > run.started.taken_as_store_time());
+        let is_done = record.is_some_and(DueRecord::is_done)
+            || (job.records.has_success_or_resolution()
+                && job.done_or_created_at() > run.started.taken_as_store_time());
 
         // A run for a later due time is outside the window anyway.
         let is_in_window = run.due.taken_as_store_time() <= maintenance.until;
         let first = job.first_open_due_time();
-        if is_in_window && !is_settled && self.is_maintenance(first, first) {
+        if is_in_window && !is_done && self.is_covered_by_maintenance(first, first) {
             self.coverage
-                .set_maintenance(Some(maintenance.after_failure(first)));
+                .set_maintenance(Some(maintenance.starting_after_failure(first)));
         }
     }
 
@@ -120,15 +121,15 @@ impl ScheduleState {
         // window, so check for one here.
         let gap = Missed {
             last,
-            ..Missed::once(first)
+            ..Missed::single(first)
         };
-        let has_begun = self.job.host_of_only_run_in(gap).is_some();
+        let has_begun = self.job.host_of_at_most_once_run_in(gap).is_some();
 
         let is_tolerated = self.job.tolerates_failure(first)
             && !self.job.is_past_grace(first, self.job.next_due(last));
         if is_tolerated {
             MissKind::Harmless
-        } else if self.is_maintenance(first, last) && !has_begun {
+        } else if self.is_covered_by_maintenance(first, last) && !has_begun {
             MissKind::Planned
         } else {
             MissKind::Lost
@@ -136,42 +137,44 @@ impl ScheduleState {
     }
 
     /// Returns the gap between the last success and a success of `start`, if there is a new one.
-    pub(super) fn missed_before(&self, start: &ScheduledStart) -> Option<Missed> {
+    pub(super) fn new_gap_before(&self, start: &ScheduledStart) -> Option<Missed> {
         // With a wrong clock, the two times cannot be compared.
         if start.admission.skew != 0 {
             return None;
         }
 
         let before_edit = self.job.records.overdue_edit().map(|edit| edit.missed);
-        let gap = match (before_edit, self.missed_in_current_schedule(start)) {
-            (Some(earlier), None) if start.replaces(earlier.last) => earlier.without_last()?,
+        let gap = match (before_edit, self.gap_in_current_schedule(start)) {
+            (Some(earlier), None) if start.replaces_due_time(earlier.last) => {
+                earlier.without_last()?
+            }
             (earlier, later) => Missed::join(earlier, later)?,
         };
 
         // A repeated call to the store computes the same gap again.
-        let is_new = gap.last > self.missed().unwrap_or_default().last;
+        let is_new = gap.last > self.last_gap().unwrap_or_default().last;
         is_new.then_some(gap)
     }
 
     /// Returns the gap under the job's current times. An undeclared edit has no known date, so the gap
     /// then begins once both the old and the new line were due, and counts the rarer line's due times.
-    fn missed_in_current_schedule(&self, start: &ScheduledStart) -> Option<Missed> {
+    fn gap_in_current_schedule(&self, start: &ScheduledStart) -> Option<Missed> {
         let open = self.job.first_open_in_current_schedule();
         let first = match start.calendar() {
             Some(calendar) => self
                 .first_due_time_in_own_zone(calendar)
                 .or_else(|| self.started_due_time_before(start))
-                .unwrap_or_else(|| calendar.next(open.just_before())),
+                .unwrap_or_else(|| calendar.next_after(open.just_before())),
             None => open,
         };
-        let gap = Missed::between(first, start)?;
+        let gap = Missed::before_start(first, start)?;
 
         let stored_fields = self.job.calendar.as_ref().map(Calendar::fields);
         if stored_fields.is_some() && stored_fields == start.calendar().map(Calendar::fields) {
             return Some(gap);
         }
 
-        match Missed::until(open, gap.last, &self.job.every()) {
+        match Missed::from_range(open, gap.last, &self.job.every()) {
             Some(by_old_line) if by_old_line.count < gap.count => Some(by_old_line),
             _ => Some(gap),
         }
@@ -184,8 +187,8 @@ impl ScheduleState {
         let records = self.job.records.due_times();
         let was_started = records
             .iter()
-            .any(|record| record.stamp.at.taken_as_store_time() == first && !record.is_settled());
-        if !was_started || start.replaces(first) {
+            .any(|record| record.stamp.at.taken_as_store_time() == first && !record.is_done());
+        if !was_started || start.replaces_due_time(first) {
             return None;
         }
         Some(first)
@@ -195,14 +198,14 @@ impl ScheduleState {
     /// job is declared in the zone in which it is due last, so it may really have been due earlier.
     fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
         let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
-        if !has_same_fields || self.job.records.was_ever_settled() {
+        if !has_same_fields || self.job.records.has_success_or_resolution() {
             return None;
         }
 
-        let due = calendar.last(self.job.first_open_in_current_schedule());
+        let due = calendar.last_at_or_before(self.job.first_open_in_current_schedule());
         let known_since = match self.job.records.overdue_edit() {
             Some(edit) => edit.at,
-            None => self.job.since(),
+            None => self.job.done_or_created_at(),
         };
         (due > known_since).then_some(due)
     }
@@ -216,7 +219,7 @@ impl ScheduledJob {
         }
 
         let before_edit = self.records.overdue_edit().map(|edit| edit.missed);
-        let lately = Missed::until(
+        let lately = Missed::from_range(
             self.first_open_in_current_schedule(),
             self.now,
             &self.every(),
@@ -229,7 +232,7 @@ impl ScheduledJob {
         self.records
             .due_times()
             .iter()
-            .filter(|record| record.is_settled())
+            .filter(|record| record.is_done())
             .any(|record| (first..=last).contains(&record.stamp.at.taken_as_store_time()))
     }
 }
@@ -237,13 +240,13 @@ impl ScheduledJob {
 impl ScheduledStart {
     /// Returns whether this invocation's due time is close enough to replace `old`, a due time from
     /// before an edit.
-    fn replaces(&self, old: StoreTime) -> bool {
+    fn replaces_due_time(&self, old: StoreTime) -> bool {
         self.due_at.taken_as_store_time() <= old + self.spacing() / 2
     }
 }
 
 impl Missed {
-    pub(crate) fn once(due_time: StoreTime) -> Self {
+    pub(crate) fn single(due_time: StoreTime) -> Self {
         Self {
             count: 1,
             first: due_time,
@@ -253,36 +256,40 @@ impl Missed {
     }
 
     /// Returns the due times from `first` on that lie before that of `start`, if there are any.
-    pub(super) fn between(first: StoreTime, start: &ScheduledStart) -> Option<Self> {
-        Self::until(first, start.earliest().taken_as_store_time(), &start.every)
+    pub(super) fn before_start(first: StoreTime, start: &ScheduledStart) -> Option<Self> {
+        Self::from_range(
+            first,
+            start.cover_window_start().taken_as_store_time(),
+            &start.every,
+        )
     }
 
     /// Returns the due times from `first` up to `end`, if there are any.
-    pub(super) fn until(first: StoreTime, end: StoreTime, every: &Every) -> Option<Self> {
+    pub(super) fn from_range(first: StoreTime, end: StoreTime, every: &Every) -> Option<Self> {
         if first > end {
             return None;
         }
 
         let (count, last) = match every {
-            Every::Interval(length) => {
+            Every::Interval(period) => {
                 let span = to_millis(end.since(first));
-                let interval = to_millis(*length).max(1);
+                let interval = to_millis(*period).max(1);
                 let last = end - Duration::from_millis(span % interval);
                 (span / interval + 1, last)
             }
             Every::Calendar(calendar) => {
-                let count = successors(Some(first), |at| Some(calendar.next(*at)))
+                let count = successors(Some(first), |at| Some(calendar.next_after(*at)))
                     .take_while(|at| *at <= end)
                     .take(MISSED_MAX)
                     .count();
                 // After an edit, `first` is a time of the old calendar.
-                (count as u64, calendar.last(end).max(first))
+                (count as u64, calendar.last_at_or_before(end).max(first))
             }
         };
         Some(Self {
             count,
             last,
-            ..Self::once(first)
+            ..Self::single(first)
         })
     }
 
@@ -315,7 +322,7 @@ impl Missed {
 mod tests {
     use super::*;
     use crate::records::mark_gap_notified;
-    use crate::schedule::check_out::note_unscheduled;
+    use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::fixtures::{
         TestKey, at, exited, hourly, interval, lease, now, start_of_line,
     };
@@ -323,7 +330,9 @@ mod tests {
     #[test]
     fn successes_in_a_row_leave_no_gap() {
         assert_eq!(
-            TestKey::with_successes(&[60, 120, 180]).state(180).missed(),
+            TestKey::with_successes(&[60, 120, 180])
+                .state(180)
+                .last_gap(),
             None
         );
     }
@@ -338,7 +347,7 @@ mod tests {
             is_notified: false,
         };
         assert_eq!(
-            TestKey::with_successes(&[60, 240]).state(240).missed(),
+            TestKey::with_successes(&[60, 240]).state(240).last_gap(),
             Some(expected)
         );
     }
@@ -346,7 +355,7 @@ mod tests {
     #[test]
     fn earlier_gaps_stay_and_count_in_the_total() {
         let state = TestKey::with_successes(&[60, 240, 360]).state(440);
-        assert_eq!(state.missed().map(|gap| gap.total), Some(3));
+        assert_eq!(state.last_gap().map(|gap| gap.total), Some(3));
         let gaps = [(120, 180), (300, 300), (420, 440)].map(|(first, last)| (at(first), at(last)));
         assert_eq!(Vec::from_iter(state.gaps()), gaps);
     }
@@ -354,7 +363,7 @@ mod tests {
     #[test]
     fn a_long_gap_is_counted_up_to_a_thousand_and_keeps_its_true_end() {
         let state = TestKey::with_successes(&[60, 2000 * 60]).state(2000 * 60);
-        let gap = state.missed().expect("a gap");
+        let gap = state.last_gap().expect("a gap");
         assert_eq!(gap.count, 1000);
         assert_eq!(gap.last, at(1999 * 60));
     }
@@ -365,7 +374,7 @@ mod tests {
         for hour in [1, 5000] {
             key.check_out(&lease(hour.into(), 0), 0, &interval(hour * 60), hour * 60);
         }
-        let gap = key.state(5000 * 60).missed().expect("a gap");
+        let gap = key.state(5000 * 60).last_gap().expect("a gap");
         assert_eq!(
             (gap.count, gap.first, gap.last),
             (4998, at(120), at(4999 * 60))
@@ -378,7 +387,7 @@ mod tests {
             let mut key = TestKey::default();
             key.run(&interval(60), 0);
             key.check_out(&lease(2, 0), 0, &interval(minute_of_host), minute);
-            key.state(minute).missed().map(|gap| gap.first)
+            key.state(minute).last_gap().map(|gap| gap.first)
         };
         assert_eq!(gap(180, 120), None);
         assert_eq!(gap(120, 170), None);
@@ -393,7 +402,7 @@ mod tests {
                 key.run(&hourly(120), 3);
             }
             key.run(&start_of_line("web-1", "50 * * * *", 170), 0);
-            key.state(171).missed().map(|gap| (gap.first, gap.last))
+            key.state(171).last_gap().map(|gap| (gap.first, gap.last))
         };
         assert_eq!([false, true].map(gap), [None, Some((at(120), at(120)))]);
     }
@@ -414,8 +423,8 @@ mod tests {
     #[test]
     fn a_success_without_a_due_time_makes_up_only_for_the_last_one() {
         let mut key = TestKey::with_successes(&[60]);
-        note_unscheduled(&mut key.rows, &exited(&lease(9, 1), 0), now(200));
-        let gap = key.state(200).missed().expect("a gap");
+        record_unscheduled_run_end(&mut key.rows, &exited(&lease(9, 1), 0), now(200));
+        let gap = key.state(200).last_gap().expect("a gap");
         assert_eq!((gap.first, gap.last), (at(120), at(120)));
     }
 
@@ -423,7 +432,7 @@ mod tests {
     fn only_the_gap_that_was_reported_is_marked_as_notified() {
         let mut key = TestKey::with_successes(&[60, 240]);
         let is_notified =
-            |key: &TestKey| key.state(250).missed().is_some_and(|gap| gap.is_notified);
+            |key: &TestKey| key.state(250).last_gap().is_some_and(|gap| gap.is_notified);
         mark_gap_notified(&mut key.rows, at(120), now(250));
         assert!(!is_notified(&key));
         mark_gap_notified(&mut key.rows, at(180), now(250));
@@ -448,7 +457,7 @@ mod tests {
                 key.check_in(&hourly(240), Stage::Granted(Token(3)), 240);
                 key.check_out(&lease(3, 0), 0, &hourly(240), 240);
             } else {
-                note_unscheduled(&mut key.rows, &exited(&lease(3, 0), 0), now(241));
+                record_unscheduled_run_end(&mut key.rows, &exited(&lease(3, 0), 0), now(241));
             }
             key.state(241).kind_of_gaps_after(StoreTime::EPOCH)
         };
@@ -497,6 +506,6 @@ mod tests {
         let mut key = TestKey::default();
         key.check_in(&hourly(120), crate::schedule::Stage::Arriving, 114);
         key.check_out(&lease(1, 0), 0, &hourly(120), 114);
-        assert_eq!(key.state(115).missed(), None);
+        assert_eq!(key.state(115).last_gap(), None);
     }
 }

@@ -42,7 +42,7 @@ mod state;
 
 pub(crate) use crate::records::JobEndCause;
 pub(crate) use advice::{Mismatch, Remarks, Warning};
-pub(crate) use check_out::{note_run, note_unscheduled, release};
+pub(crate) use check_out::{record_run_end, record_unscheduled_run_end, release};
 pub use decision::calendar::Calendar;
 pub(crate) use decision::calendar::named_zone;
 pub(crate) use decision::decide::{CheckIn, Stage};
@@ -51,7 +51,7 @@ pub(crate) use decision::due::{default_grace, is_a_day_after};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;
 pub(crate) use decision::preference::{Preference, is_name_of};
-pub(crate) use decision::progress::{is_too_long, is_usual, may_have_job};
+pub(crate) use decision::progress::{is_too_long, is_usual_duration, may_have_processes};
 pub use decision::skip_reason::SkipReason;
 pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};
 pub(crate) use declaration::{DeclaredJob, Declarer, declare};

@@ -22,11 +22,11 @@ impl ScheduledJob {
     }
 
     /// Returns whether an entry of the history is a success of the job itself, or a resolution.
-    pub(crate) fn is_served_by(&self, entry: &Entry) -> bool {
+    pub(crate) fn is_own_success_or_resolution(&self, entry: &Entry) -> bool {
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
         let may_be_job =
             entry.grant.owner.predates_grace() || !self.is_other_command(&entry.claimant);
-        (entry.succeeded() && may_be_job) || entry.why_resolved().is_some()
+        (entry.succeeded() && may_be_job) || entry.resolution_reason().is_some()
     }
 }
 
@@ -39,14 +39,14 @@ impl ScheduleState {
             return None;
         }
 
-        let own_success = match records.last_scheduled_success() {
+        let own_success = match records.last_scheduled_success_due() {
             Some(due) => Some(due + records.last_duration().unwrap_or_default()),
             None => records.last_run().map(|run| run.due.just_before()),
         };
         let moments = [
             own_success.map(|at| at.taken_as_store_time()),
             self.overrun().map(|overrun| overrun.ended),
-            self.missed().map(|gap| gap.last),
+            self.last_gap().map(|gap| gap.last),
             records.declared_since(),
             self.end_of_maintenance(),
         ];
@@ -54,10 +54,10 @@ impl ScheduleState {
     }
 
     /// Returns the due times after a `moment` that would be overdue without the last success.
-    pub(crate) fn settled_after(&self, moment: StoreTime) -> Option<Missed> {
+    pub(crate) fn due_times_covered_after(&self, moment: StoreTime) -> Option<Missed> {
         let job = &self.job;
         let first = job.next_due(moment);
-        let end = job.since().min(job.now - job.grace(first));
-        Missed::until(first, end, &job.every())
+        let end = job.done_or_created_at().min(job.now - job.grace(first));
+        Missed::from_range(first, end, &job.every())
     }
 }

@@ -27,8 +27,8 @@ impl ScheduledJob {
         self.open_replaced_due_times().any(|stamp| {
             let end_of_grace = stamp.at.taken_as_store_time() + self.grace_of(stamp);
             // New times that come within the grace of a failure restart it, unless they are the run's own.
-            let is_restarted =
-                later_edit.is_some_and(|at| at <= end_of_grace) && !self.is_of_stored_times(stamp);
+            let is_restarted = later_edit.is_some_and(|at| at <= end_of_grace)
+                && !self.matches_stored_times(stamp);
             self.now > end_of_grace && !is_restarted
         })
     }
@@ -36,21 +36,27 @@ impl ScheduledJob {
     /// Returns the due times that were started since the last success or resolution, and that an edit
     /// has kept from being expected.
     pub(super) fn open_replaced_due_times(&self) -> impl Iterator<Item = Stamp> {
-        let resolved_at = self.records.resolution.as_ref().map(|it| it.at);
-        let settled_at = self.last_success().map(|(_, at)| at).max(resolved_at);
+        let resolved_at = self
+            .records
+            .resolution
+            .as_ref()
+            .map(|resolution| resolution.at);
+        let last_success_or_resolution = self.last_success().map(|(_, at)| at).max(resolved_at);
 
         self.records
             .due_times()
             .iter()
-            .filter(move |record| Some(record.stamp.at.taken_as_store_time()) > settled_at)
-            .filter(|record| !record.is_settled() && self.is_replaced(record))
+            .filter(move |record| {
+                Some(record.stamp.at.taken_as_store_time()) > last_success_or_resolution
+            })
+            .filter(|record| !record.is_done() && self.is_replaced(record))
             .map(|record| record.stamp)
     }
 
     fn is_replaced(&self, record: &DueRecord) -> bool {
         let is_of_interval = record.stamp.is_of_interval();
         // A person may try out an interval job when it is not due.
-        if is_of_interval && record.is_intended() {
+        if is_of_interval && record.is_first_start_intended() {
             return false;
         }
 
@@ -62,21 +68,22 @@ impl ScheduledJob {
             return self.was_given_new_times_since_success()
                 && (is_of_interval || is_before_expected);
         };
-        if !self.is_of_stored_times(record.stamp) {
+        if !self.matches_stored_times(record.stamp) {
             return true;
         }
 
         // A rollback has brought the times back. A later invocation is only a trial of what was
         // declared.
-        let was_started_before_edit = record.started().taken_as_store_time() < edited_at;
+        let was_started_before_edit = record.first_started_at().taken_as_store_time() < edited_at;
         !is_of_interval && is_before_expected && was_started_before_edit
     }
 
     fn was_given_new_times_since_success(&self) -> bool {
-        self.records.was_ever_settled() && self.records.declared_since() > Some(self.since())
+        self.records.has_success_or_resolution()
+            && self.records.declared_since() > Some(self.done_or_created_at())
     }
 
-    fn is_of_stored_times(&self, stamp: Stamp) -> bool {
+    fn matches_stored_times(&self, stamp: Stamp) -> bool {
         let own = ScheduledStart::starting_at(self.every(), stamp.at).stamp();
         own.line == stamp.line && (self.calendar.is_some() || own.until == stamp.until)
     }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
-use super::decision::progress::{is_held_back, may_have_job};
+use super::decision::progress::{is_held_back, may_have_processes};
 use super::decision::start::Trigger;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now, State, to_millis};
-use crate::records::{Resolved, ScheduleRow, Stamp, mark_gap_notified};
+use crate::records::{ResolveRequest, ScheduleRow, Stamp, mark_gap_notified};
 use crate::system::moment::StoreTime;
 
 /// Marks the failed or missed due times as done. If the job is running, returns its lease instead.
@@ -20,30 +20,31 @@ pub(crate) fn resolve(
     now: Now,
 ) -> Result<(), Box<Holder>> {
     let holders = rules::holders(rows, now);
-    if let Some(run) = holders.iter().find(|row| may_have_job(row)) {
+    if let Some(run) = holders.iter().find(|row| may_have_processes(row)) {
         return Err(Box::new(run.clone()));
     }
 
-    let (Some(row), Some(state)) = (ScheduleRow::read(rows), ScheduleState::of(rows, now)) else {
+    let (Some(row), Some(state)) = (ScheduleRow::read(rows), ScheduleState::from_rows(rows, now))
+    else {
         return Ok(());
     };
-    if let Some(gap) = state.missed() {
+    if let Some(gap) = state.last_gap() {
         mark_gap_notified(rows, gap.last, now);
     }
 
     let job = ScheduledJob::read(&row, rows, now);
-    if !job.has_troubled_due_time(&holders) {
+    if !job.needs_resolving(&holders) {
         return Ok(());
     }
 
-    let mut start = job.last_troubled_start(&holders);
-    let resolved = Resolved {
+    let mut start = job.start_to_resolve(&holders);
+    let resolved = ResolveRequest {
         by,
         reason,
         due: job.stamp_to_resolve(&start),
         is_interval: start.is_interval(),
-        since: job.end_of_a_success_for(&start),
-        last_due: job.last_success_before(&start.following()),
+        since: job.assumed_end_of_run(&start),
+        last_due: job.last_success_before(&start.for_next_due_time()),
     };
 
     // A host with the old crontab may be waiting to run the job for one of these.
@@ -51,12 +52,12 @@ pub(crate) fn resolve(
     let mut records = job.records;
     for record in records.due_times_mut() {
         if replaced.contains(&record.stamp) {
-            record.settle();
+            record.mark_done();
         }
     }
 
     start.trigger = Trigger::Forced;
-    records.record_or_add(&start).settle();
+    records.due_record_or_add(&start).mark_done();
     records.resolve(&resolved, row, rows, now);
     Ok(())
 }
@@ -64,7 +65,7 @@ pub(crate) fn resolve(
 impl ScheduledJob {
     /// Returns whether a due time needs resolving, for example because its run has died. A due time that
     /// is only waiting for its first run does not.
-    pub(crate) fn has_troubled_due_time(&self, holders: &[Holder]) -> bool {
+    pub(crate) fn needs_resolving(&self, holders: &[Holder]) -> bool {
         let has_died =
             |row: &Holder| row.state == State::Expired && self.is_lease_of_job(row, None);
         let is_hindered =
@@ -78,17 +79,17 @@ impl ScheduledJob {
 
     /// Returns an invocation for the latest due time, or for the one before it if the latest may
     /// yet get its first run.
-    fn last_troubled_start(&self, holders: &[Holder]) -> ScheduledStart {
+    fn start_to_resolve(&self, holders: &[Holder]) -> ScheduledStart {
         let at = match &self.calendar {
-            Some(calendar) => calendar.last(self.now),
-            None => self.latest_time_of_interval(),
+            Some(calendar) => calendar.last_at_or_before(self.now),
+            None => self.latest_interval_due_time(),
         };
         let latest = ScheduledStart::starting_at(self.every(), at.taken_as_host_time());
 
         let has_died = |row: &Holder| {
             row.state == State::Expired && self.is_lease_for(&latest, row, self.now.since(at))
         };
-        let was_tried = self.tried(&latest).is_some()
+        let was_tried = self.tried_due_for(&latest).is_some()
             || self.records.run_for(&latest).is_some()
             || holders.iter().any(has_died);
         if was_tried || is_held_back(holders) || self.is_past_grace(at, self.now) {
@@ -111,7 +112,7 @@ impl ScheduledJob {
 
     /// Returns the latest due time of an interval job, counting whole intervals from the last known
     /// one.
-    fn latest_time_of_interval(&self) -> StoreTime {
+    fn latest_interval_due_time(&self) -> StoreTime {
         let known = match self.records.last_tried_due() {
             Some(tried) if self.failed_at().is_some() => tried.stamp.at.taken_as_store_time(),
             _ => self.first_open_due_time(),
@@ -123,7 +124,7 @@ impl ScheduledJob {
 
     /// Returns when a run for the due time of `start` would have ended, so that resolving does not shift
     /// the next due time.
-    fn end_of_a_success_for(&self, start: &ScheduledStart) -> StoreTime {
+    fn assumed_end_of_run(&self, start: &ScheduledStart) -> StoreTime {
         let took = match self.records.last_duration() {
             Some(took) if took < start.period() => took,
             _ => Duration::ZERO,

@@ -43,13 +43,13 @@ pub(crate) struct CheckedIn {
 
 impl ScheduleState {
     /// Reads the schedule state in a key's rows, if it has one.
-    pub(crate) fn of(rows: &Rows, now: Now) -> Option<Self> {
+    pub(crate) fn from_rows(rows: &Rows, now: Now) -> Option<Self> {
         let row = ScheduleRow::read(rows)?;
         Some(Self::from_records(&row, rows, now))
     }
 
     /// Reads the schedule states in the rows of several keys, which are sorted by key.
-    pub(crate) fn all(rows: impl IntoIterator<Item = (Row, Now)>) -> Vec<Self> {
+    pub(crate) fn from_rows_of_keys(rows: impl IntoIterator<Item = (Row, Now)>) -> Vec<Self> {
         let mut rows = rows.into_iter().peekable();
         let mut states = Vec::new();
         while let Some((first, now)) = rows.next() {
@@ -59,7 +59,7 @@ impl ScheduleState {
                 rows_of_key.insert(row.grant.slot, row);
             }
 
-            if let Some(state) = Self::of(&rows_of_key, now) {
+            if let Some(state) = Self::from_rows(&rows_of_key, now) {
                 states.push(state);
             }
         }
@@ -72,7 +72,7 @@ impl ScheduleState {
             job: ScheduledJob::read(row, rows, now),
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
-            old_host: row.old_host().map(str::to_owned),
+            old_host: row.host_predating_grace().map(str::to_owned),
             fingerprint: row.fingerprint(),
             answer: None,
         };
@@ -94,7 +94,7 @@ impl ScheduleState {
     }
 
     /// Chooses among the answers to one check-in. A server of a quorum may have missed the last runs.
-    pub(crate) fn decisive(mut copies: Vec<Self>) -> Option<Self> {
+    pub(crate) fn choose_quorum_answer(mut copies: Vec<Self>) -> Option<Self> {
         copies.sort_by_key(Self::staleness);
         let newest_allows_run = copies.first()?.skip_reason().is_none();
 
@@ -120,7 +120,7 @@ impl ScheduleState {
     pub(crate) fn staleness(&self) -> impl Ord + use<> {
         let newest = std::cmp::Reverse(self.job.records.version());
         // Among equals all hosts choose the same server, which decides who reports a mismatch.
-        (newest, self.job.age().as_secs() / 60)
+        (newest, self.job.time_since_done_or_created().as_secs() / 60)
     }
 
     /// Returns what the records show to be wrong with the job's crontab lines or hosts.
@@ -159,7 +159,8 @@ mod tests {
         };
         let copies =
             [&mut missed_it, &mut knows].map(|server| call.apply(&mut server.rows, now(121)));
-        let answer = ScheduleState::decisive(copies.into()).and_then(|state| state.answer);
+        let answer =
+            ScheduleState::choose_quorum_answer(copies.into()).and_then(|state| state.answer);
         let skip_reason = answer.expect("an answer").skip_reason;
         assert_eq!(
             skip_reason,

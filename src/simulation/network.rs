@@ -54,7 +54,7 @@ impl World {
         run.is_calling = true;
         run.truth.troubled |= fault.is_some();
         let sent = run.clock(self.now);
-        let limit = self.options.plan.lease.timeline.call_limit();
+        let limit = self.options.plan.lease.timeline.call_timeout();
         let late = self.options.ttl.get() * 2;
         let answered = |back| Happening::Arrival(Box::new(call.clone()), Some((sent, back)));
         let unanswered = || Happening::Arrival(Box::new(call.clone()), None);
@@ -93,7 +93,7 @@ impl World {
                 (Reply::Queued(Ok(step)), takes)
             }
             _ => {
-                let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
+                let reply = call.clone().execute(&mut MemoryStore(&mut self.memory));
                 (reply, Duration::ZERO)
             }
         };

@@ -9,7 +9,7 @@ use super::run::{FakeJob, Run, StateMachine, Truth};
 use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
-use crate::lease::acquire::{AcquireEvent, AcquireRng, Acquisition, Step, Wanted};
+use crate::lease::acquire::{AcquireEvent, AcquireParams, AcquireRng, Acquisition, Step};
 use crate::lease::call::Call;
 use crate::lock::{End, Ending, Entry, Grant, Kind};
 use crate::store::RunContext;
@@ -25,7 +25,7 @@ enum ProcessFault {
 }
 
 impl Run {
-    pub(super) fn new(wanted: Wanted, start: Duration, drift: i32) -> Self {
+    pub(super) fn new(wanted: AcquireParams, start: Duration, drift: i32) -> Self {
         Self {
             wanted,
             start,

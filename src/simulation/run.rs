@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::job::supervisor::{Event, Supervisor};
-use crate::lease::acquire::{Acquisition, Granted, Wanted};
+use crate::lease::acquire::{AcquireParams, Acquisition, Granted};
 use crate::lease::call::Call;
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
@@ -12,7 +12,7 @@ use crate::system::processes::Ended;
 /// One start of `dblock run`.
 #[derive(Clone, Hash)]
 pub(super) struct Run {
-    pub(super) wanted: Wanted,
+    pub(super) wanted: AcquireParams,
     pub(super) start: Duration,
     /// The number of its due time, if it has one.
     pub(super) round: u32,

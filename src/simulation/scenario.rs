@@ -5,10 +5,10 @@ use std::time::Duration;
 use super::dice::Dice;
 use super::run::Run;
 use super::world::{Happening, Intervention, MILLI, Options, SECOND, World, key, time_of_day};
-use crate::job::outcome::Accepted;
+use crate::job::outcome::AcceptedStatuses;
 use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
-use crate::lease::acquire::{WaitLimit, Wanted};
+use crate::lease::acquire::{AcquireParams, WaitLimit};
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind, Terms, Ttl};
 use crate::records::Condition;
@@ -30,11 +30,11 @@ impl Options {
                     timeline: Timeline::new(ttl, None).expect("it fits"),
                     delays_after_loss: !terms.lock_delay.is_zero(),
                 },
-                kill_after: Timeline::fitting(ttl, None).grace(),
+                kill_after: Timeline::new_or_default(ttl, None).grace(),
                 kill_mode: KillMode::All,
                 timeout: None,
                 leftovers: Leftovers::Wait,
-                accepted: Accepted::default(),
+                accepted: AcceptedStatuses::default(),
                 runs_once: terms.once_per.is_some(),
             },
             longest_job: ttl.get() * 3 / 2,
@@ -47,7 +47,7 @@ impl Options {
 impl World {
     fn add_run(&mut self, start: Duration, drift: i32) -> &mut Run {
         let id = self.runs.len();
-        let wanted = Wanted {
+        let wanted = AcquireParams {
             key: key(),
             ttl: self.options.ttl,
             terms: self.options.terms,
@@ -205,7 +205,7 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
             let mut start = ScheduledStart::new(every.clone(), time_of_day(shown));
             start.policy.tries = tries;
             let run = world.add_run(shown + behind - ahead, drift);
-            run.wanted = run.wanted.clone().scheduled(start);
+            run.wanted = run.wanted.clone().with_scheduled_start(start);
             run.round = round;
         }
     }

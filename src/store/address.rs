@@ -11,7 +11,7 @@ use super::fields::Fields;
 use super::keywords;
 use super::secret::Secret;
 use super::url_error::UrlError;
-use crate::url::{is_padding, own_scheme, split_query, takes_password_alone};
+use crate::url::{canonical_scheme, is_padding, split_query, takes_password_alone};
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -42,10 +42,11 @@ impl Address {
         let Some((written_scheme, rest)) = url.split_once(':') else {
             return Err(with_expected_forms("not a store URL"));
         };
-        let scheme = &*own_scheme(written_scheme);
-        let mut address =
-            Self::of(|backend| backend.scheme == scheme || backend.tls_scheme == Some(scheme))
-                .ok_or_else(|| with_expected_forms("unknown scheme"))?;
+        let scheme = &*canonical_scheme(written_scheme);
+        let mut address = Self::matching(|backend| {
+            backend.scheme == scheme || backend.tls_scheme == Some(scheme)
+        })
+        .ok_or_else(|| with_expected_forms("unknown scheme"))?;
         if address.backend.tls_scheme == Some(scheme) {
             // The URL's own ssl-mode overrides this.
             let mode = "verify-identity";
@@ -74,9 +75,9 @@ impl Address {
         let mut others = Vec::new();
         for pair in query.split('&') {
             let (name, value) = pair.split_once('=').unwrap_or_default();
-            if let Some(extra) = Extra::named(name, &known) {
+            if let Some(extra) = Extra::from_name(name, &known) {
                 let value = percent_decode_str(value).decode_utf8_lossy();
-                Secret::reject_in(&value).map_err(UrlError::new)?;
+                Secret::reject_embedded_password(&value).map_err(UrlError::new)?;
                 self.fields.insert(extra, value, origin);
                 // Leave a placeholder, because error messages refer to parameters by position.
                 others.push("");
@@ -104,19 +105,19 @@ impl Address {
     /// configure, without any fields yet.
     #[must_use]
     pub fn of_option_files() -> Option<Self> {
-        Self::of(|backend| backend.login == Login::OptionFiles)
+        Self::matching(|backend| backend.login == Login::OptionFiles)
     }
 
     /// Returns the address of the embedded store in the file `path`, unless the
     /// path is not UTF-8.
     #[must_use]
     pub fn embedded(path: &Path, origin: &str) -> Option<Self> {
-        let mut address = Self::of(|backend| backend.login == Login::None)?;
+        let mut address = Self::matching(|backend| backend.login == Login::None)?;
         address.fields.set(Field::Path, path.to_str()?, origin);
         Some(address)
     }
 
-    fn of(which: impl Fn(&StoreKind) -> bool) -> Option<Self> {
+    fn matching(which: impl Fn(&StoreKind) -> bool) -> Option<Self> {
         let backend = BACKENDS.iter().find(|backend| which(backend))?;
         let fields = Fields::default();
         Some(Self { backend, fields })

@@ -38,7 +38,7 @@ pub struct Place {
 }
 
 impl Place {
-    pub(super) fn of(waiter: &Waiter, queue: &[Waiter]) -> Self {
+    pub(super) fn in_queue(waiter: &Waiter, queue: &[Waiter]) -> Self {
         let ahead = queue
             .iter()
             .take_while(|other| other.id != waiter.id)
@@ -61,7 +61,7 @@ pub struct Page {
 
 impl Page {
     /// Cuts a page out of all rows, for a store that cannot read only some.
-    pub(super) fn of(mut rows: Vec<Holder>, after: Option<&(Key, u16)>, limit: u32) -> Self {
+    pub(super) fn from_rows(mut rows: Vec<Holder>, after: Option<&(Key, u16)>, limit: u32) -> Self {
         let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
         if let Some(after) = after {
             rows.retain(|row| place(row) > *after);
@@ -94,7 +94,7 @@ pub struct Swept {
 }
 
 /// How many rows of a kind [`Store::sweep`](super::Store::sweep) removes at a time.
-pub(super) const SWEEP: u32 = 100;
+pub(super) const SWEEP_BATCH_SIZE: u32 = 100;
 
 /// The result of [`Store::init`](super::Store::init).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -123,7 +123,7 @@ pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -
     let all = offers();
     needs
         .iter()
-        .find_map(|(option, need)| own.refusal(option, *need, &all))
+        .find_map(|(option, need)| own.unsupported_reason(option, *need, &all))
 }
 
 /// Returns [`Endpoint::fence`] for a lock table in MySQL, if this build includes that store.

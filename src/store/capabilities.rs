@@ -59,13 +59,13 @@ impl Capabilities {
 
     /// Returns why the store does not support an option or a command, if so. `others`
     /// are the capabilities of all stores.
-    pub(super) fn refusal(
+    pub(super) fn unsupported_reason(
         &self,
         option: &str,
         need: Requirement,
         others: &[Self],
     ) -> Option<String> {
-        let own = one_of(self.names.iter().copied());
+        let own = join_with_or(self.names.iter().copied());
         let [shortest, longest] = self.ttl;
         match need {
             Requirement::Feature(feature) if self.lacks.contains(&feature) => Some(format!(
@@ -117,12 +117,12 @@ impl Feature {
             .iter()
             .filter(|store| !store.lacks.contains(&self))
             .flat_map(|store| store.names.iter().copied());
-        format!("needs a lock in {}", one_of(names))
+        format!("needs a lock in {}", join_with_or(names))
     }
 }
 
 /// Joins names as in "MySQL, MariaDB or SQLite".
-fn one_of(names: impl Iterator<Item = &'static str>) -> String {
+fn join_with_or(names: impl Iterator<Item = &'static str>) -> String {
     let names: Vec<_> = names.collect();
     match names.as_slice() {
         [] => "a store that this build does not include".to_owned(),
@@ -147,8 +147,9 @@ mod tests {
             Capabilities::everything(&["SQLite"]),
             plain,
         ];
-        let refusal =
-            |capabilities: &Capabilities, option, need| capabilities.refusal(option, need, &all);
+        let refusal = |capabilities: &Capabilities, option, need| {
+            capabilities.unsupported_reason(option, need, &all)
+        };
         let closing = Requirement::Feature(Feature::Closing);
         assert_eq!(
             refusal(&plain, "--once-per", closing).as_deref(),

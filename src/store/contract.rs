@@ -83,7 +83,7 @@ pub trait Store: Debug + Send {
     /// [`holders`](Store::holders). A store that may have many rows does not keep
     /// more of them in memory.
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        Ok(Page::of(self.holders(None)?, after, limit))
+        Ok(Page::from_rows(self.holders(None)?, after, limit))
     }
 
     /// Registers a waiter for a key. Returns when the key may be free, when

@@ -19,12 +19,12 @@ impl Declarations {
     }
 
     /// Finds the declarations among the rows of several keys, which are sorted by key.
-    pub(super) fn among(rows: impl IntoIterator<Item = (Row, Now)>) -> Self {
+    pub(super) fn from_rows(rows: impl IntoIterator<Item = (Row, Now)>) -> Self {
         let mut services = Vec::new();
         let rows = rows
             .into_iter()
             .inspect(|(row, now)| services.extend(Service::read(row, *now)));
-        let schedules = ScheduleState::all(rows);
+        let schedules = ScheduleState::from_rows_of_keys(rows);
 
         Self {
             schedules,

@@ -1,6 +1,6 @@
 //! The names of a store's connection settings.
 
-use crate::url::normalise;
+use crate::url::normalise_parameter_name;
 
 /// The name of any setting. [`Field`] is public and cannot grow, so later settings are an
 /// [`Extra`]. [`Fields`](super::Fields) takes either, and treats both alike.
@@ -19,11 +19,11 @@ impl AnyField {
     }
 
     /// Returns the setting with this name, unless it is a PostgreSQL-only extra.
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         if let Some(field) = Field::named(name) {
             return Some(Self::Public(field));
         }
-        Extra::named(name, &Extra::TLS).map(Self::Extra)
+        Extra::from_name(name, &Extra::TLS).map(Self::Extra)
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -197,12 +197,12 @@ impl Extra {
     }
 
     /// Finds the setting with this name in `known`, accepting other clients' spellings.
-    pub(crate) fn named(name: &str, known: &[Self]) -> Option<Self> {
-        let name = normalise(name).replace("sslcrldir", "sslcrlpath");
+    pub(crate) fn from_name(name: &str, known: &[Self]) -> Option<Self> {
+        let name = normalise_parameter_name(name).replace("sslcrldir", "sslcrlpath");
         known
             .iter()
             .copied()
-            .find(|extra| normalise(extra.name()) == name)
+            .find(|extra| normalise_parameter_name(extra.name()) == name)
     }
 }
 

@@ -107,7 +107,7 @@ impl Fields {
     }
 
     /// Returns a value, unless it is empty.
-    pub(crate) fn filled(&self, field: impl Into<AnyField>) -> Option<&str> {
+    pub(crate) fn non_empty(&self, field: impl Into<AnyField>) -> Option<&str> {
         self.text(field).filter(|text| !text.is_empty())
     }
 
@@ -121,16 +121,20 @@ impl Fields {
         match self.get(field).map(str::to_ascii_lowercase).as_deref() {
             None | Some("0" | "false") => Ok(false),
             Some("1" | "true") => Ok(true),
-            Some(_) => Err(self.wrong(field, &"must be 0 or 1")),
+            Some(_) => Err(self.invalid_value(field, &"must be 0 or 1")),
         }
     }
 
     /// Returns the error for an invalid value.
-    pub(super) fn wrong(&self, field: impl Into<AnyField>, why: &dyn fmt::Display) -> UrlError {
+    pub(super) fn invalid_value(
+        &self,
+        field: impl Into<AnyField>,
+        why: &dyn fmt::Display,
+    ) -> UrlError {
         let field = field.into();
         let name = field.name();
         match self.with_origin(field) {
-            Some((_, origin)) => UrlError::located(format!("{name} ({origin}): {why}")),
+            Some((_, origin)) => UrlError::with_known_source(format!("{name} ({origin}): {why}")),
             None => UrlError::new(format!("{name}: {why}")),
         }
     }
@@ -143,18 +147,18 @@ impl Fields {
         use Field::{Host, Port, Protocol, Socket};
 
         let has_remote_host = self.get(Host).is_some_and(|host| host != "localhost");
-        let mut settled = Vec::new();
+        let mut decided = Vec::new();
         if has_remote_host || self.has(Socket) {
-            settled.extend([Host, Port, Socket, Protocol].map(AnyField::from));
+            decided.extend([Host, Port, Socket, Protocol].map(AnyField::from));
         }
 
         let authorities = [AnyField::from(Field::SslCa), Extra::SslCapath.into()];
         if authorities.iter().any(|&field| self.has(field)) {
-            settled.extend(authorities);
+            decided.extend(authorities);
         }
 
         for (&field, value) in &weaker.values {
-            if !settled.contains(&field) {
+            if !decided.contains(&field) {
                 self.values.entry(field).or_insert_with(|| value.clone());
             }
         }

@@ -35,23 +35,23 @@ pub const WRITABLE: &str = "writable";
 pub const CLUSTER: &str = "cluster";
 
 /// The name of the finding that a host applies another's commits, although it accepts writes.
-pub(crate) const REPLICA: &str = "replica";
+pub(crate) const REPLICA_CHECK: &str = "replica";
 
 /// The name of the check that says where a host's data comes from. All hosts must agree.
-pub(crate) const ORIGIN: &str = "origin";
+pub(crate) const ORIGIN_CHECK: &str = "origin";
 
 /// The name of the check of the history's size.
-pub(crate) const GROWTH: &str = "growth";
+pub(crate) const GROWTH_CHECK: &str = "growth";
 
 /// The name of the check of whether runs trim the history. It matters only with `history-keep`.
-pub(crate) const TRIMMING: &str = "trimming";
+pub(crate) const TRIMMING_CHECK: &str = "trimming";
 
 /// The name of the check that a key-value server keeps its data across a crash.
 #[cfg(feature = "net")]
-pub(super) const PERSISTENCE: &str = "persistence";
+pub(super) const PERSISTENCE_CHECK: &str = "persistence";
 
 /// The check of the jobs, which is about their keys and not about the store.
-pub(crate) const JOBS: &str = "jobs";
+pub(crate) const JOBS_CHECK: &str = "jobs";
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -91,7 +91,7 @@ impl Finding {
         why: &'static str,
         remedy: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self::fine(check, seen).raise(Severity::Warning, true, why, remedy.into())
+        Self::fine(check, seen).raise_severity_if(Severity::Warning, true, why, remedy.into())
     }
 
     /// Returns a finding that breaks locks.
@@ -101,11 +101,11 @@ impl Finding {
         why: &'static str,
         remedy: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self::fine(check, seen).raise(Severity::Failure, true, why, remedy.into())
+        Self::fine(check, seen).raise_severity_if(Severity::Failure, true, why, remedy.into())
     }
 
     /// Judges the size of a cluster that works while more than half of its voters do.
-    pub(super) fn of_voters(check: &'static str, voters: usize) -> Self {
+    pub(super) fn for_voter_count(check: &'static str, voters: usize) -> Self {
         let remedy = "run three or five voting servers";
         let few = "while one server is down, no job starts, and running jobs are killed when \
                    their leases end";
@@ -118,14 +118,14 @@ impl Finding {
 
     /// Adds a rule to a check. Of the most severe rules that apply, the first is reported.
     pub(super) fn warn_if(self, applies: bool, why: &'static str, remedy: &'static str) -> Self {
-        self.raise(Severity::Warning, applies, why, remedy.into())
+        self.raise_severity_if(Severity::Warning, applies, why, remedy.into())
     }
 
     pub(super) fn fail_if(self, applies: bool, why: &'static str, remedy: &'static str) -> Self {
-        self.raise(Severity::Failure, applies, why, remedy.into())
+        self.raise_severity_if(Severity::Failure, applies, why, remedy.into())
     }
 
-    fn raise(
+    fn raise_severity_if(
         mut self,
         to: Severity,
         applies: bool,

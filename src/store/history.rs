@@ -21,7 +21,7 @@ pub(crate) enum Retention {
 
 impl Retention {
     /// Returns the age at which entries are old.
-    pub(super) fn limit(self) -> Option<Duration> {
+    pub(super) fn max_age(self) -> Option<Duration> {
         match self {
             Self::Forever => None,
             Self::Limited(keep) | Self::IfEnabled(keep) => Some(keep),
@@ -64,7 +64,7 @@ impl Span {
 
     /// Splits off a page that ends at the nearest of `edges`, and returns it with the rest.
     /// Entries of the same millisecond stay together.
-    pub(super) fn split(self, edges: Vec<i64>) -> (Self, Option<Self>) {
+    pub(super) fn split_off_page(self, edges: Vec<i64>) -> (Self, Option<Self>) {
         let mut page = self;
         let mut rest = self;
         if self.backwards {
@@ -115,7 +115,7 @@ impl Recent {
     ) -> Result<HashMap<Key, Self>> {
         let whole: Vec<_> = keys.iter().map(|key| (key.clone(), Span::ALL)).collect();
         let mut found: HashMap<Key, Self> = HashMap::new();
-        for entry in in_order(last_entries(&whole, Ends::All)?) {
+        for entry in sorted_entries(last_entries(&whole, Ends::All)?) {
             let past = found.entry(entry.grant.key.clone()).or_default();
             past.entries.reserve_exact(1);
             past.entries.push(entry);
@@ -142,7 +142,7 @@ impl Recent {
             }
         }
 
-        for entry in in_order(last_entries(&searches, Ends::Succeeded)?) {
+        for entry in sorted_entries(last_entries(&searches, Ends::Succeeded)?) {
             let past = found.entry(entry.grant.key.clone()).or_default();
             past.successes.push(entry);
         }
@@ -158,7 +158,7 @@ fn needs_search_for_successes(entries: &[Entry], per_key: u32) -> bool {
     is_job && may_have_more && !entries.iter().all(Entry::succeeded)
 }
 
-pub(super) fn in_order(mut entries: Vec<Entry>) -> Vec<Entry> {
+pub(super) fn sorted_entries(mut entries: Vec<Entry>) -> Vec<Entry> {
     entries.sort_by_key(|entry| (entry.ended_at, entry.grant.token));
     entries
 }

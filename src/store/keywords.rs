@@ -3,12 +3,12 @@
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// A text counts as a connection string if it begins with one of these keywords.
-const USUAL: [&str; 6] = ["host", "dbname", "user", "port", "password", "sslmode"];
+const COMMON_KEYWORDS: [&str; 6] = ["host", "dbname", "user", "port", "password", "sslmode"];
 
 /// Returns the URL with the same meaning, or `None` if the text is no such string.
 pub(super) fn to_url(text: &str) -> Option<Result<String, &'static str>> {
     let (first_keyword, _) = text.split_once('=')?;
-    if !USUAL.contains(&first_keyword.trim()) {
+    if !COMMON_KEYWORDS.contains(&first_keyword.trim()) {
         return None;
     }
     Some(convert(text))
@@ -18,8 +18,8 @@ fn convert(mut rest: &str) -> Result<String, &'static str> {
     let mut pairs = Vec::new();
     while !rest.trim().is_empty() {
         let (keyword, after_keyword) =
-            keyword(rest).ok_or("write KEYWORD=VALUE, with quotes around spaces")?;
-        let (value, after_value) = value(after_keyword).ok_or("a quote is not closed")?;
+            split_keyword(rest).ok_or("write KEYWORD=VALUE, with quotes around spaces")?;
+        let (value, after_value) = split_value(after_keyword).ok_or("a quote is not closed")?;
 
         let encoded = utf8_percent_encode(&value, NON_ALPHANUMERIC);
         pairs.push(format!("{keyword}={encoded}"));
@@ -29,7 +29,7 @@ fn convert(mut rest: &str) -> Result<String, &'static str> {
 }
 
 /// Splits `host = db port=1` into `host` and `db port=1`.
-fn keyword(text: &str) -> Option<(&str, &str)> {
+fn split_keyword(text: &str) -> Option<(&str, &str)> {
     let (before, after) = text.split_once('=')?;
     let keyword = before.trim();
     if !keyword.chars().all(|c| c.is_ascii_lowercase() || c == '_') {
@@ -39,7 +39,7 @@ fn keyword(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Returns the first value without its quotes and escapes, and what follows it.
-fn value(text: &str) -> Option<(String, &str)> {
+fn split_value(text: &str) -> Option<(String, &str)> {
     let is_quoted = text.starts_with('\'');
     let mut rest = text.strip_prefix('\'').unwrap_or(text).chars();
 

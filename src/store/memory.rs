@@ -129,14 +129,14 @@ impl<A: Access> Locks for MemoryStore<A> {
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        Ok(Page::of(self.holders(None)?, after, limit))
+        Ok(Page::from_rows(self.holders(None)?, after, limit))
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
         let mut memory = self.0.lock();
         let token = memory.next_token();
         memory.apply(key, |rows, now| {
-            rules::block(rows, key, length, claimant, token, now)
+            rules::block(rows, key, duration, claimant, token, now)
         })
     }
 
@@ -161,7 +161,7 @@ impl<A: Access> Waiters for MemoryStore<A> {
 
         Ok(Waited {
             turn: Turn::NoQueue,
-            place: Some(Place::of(waiter, &memory.queue(Some(&waiter.key)))),
+            place: Some(Place::in_queue(waiter, &memory.queue(Some(&waiter.key)))),
         })
     }
 
@@ -174,7 +174,7 @@ impl<A: Access> Waiters for MemoryStore<A> {
 
 impl<A: Access> Records for MemoryStore<A> {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
-        Ok(Declarations::among(
+        Ok(Declarations::from_rows(
             self.0.lock().read(key, |row, now| Some((row, now))),
         ))
     }

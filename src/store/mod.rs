@@ -114,11 +114,11 @@ pub use url_error::UrlError;
 pub(crate) use field::{AnyField, Extra};
 pub(crate) use {
     amend::amend, answers::LockingSession, declarations::Declarations, endpoint::ReplicaReads,
-    fields::LoginSource, finding::GROWTH, finding::JOBS, finding::ORIGIN, finding::REPLICA,
-    finding::TRIMMING, history::RunContext, password_command::PasswordCommand,
-    passwords::Passwords,
+    fields::LoginSource, finding::GROWTH_CHECK, finding::JOBS_CHECK, finding::ORIGIN_CHECK,
+    finding::REPLICA_CHECK, finding::TRIMMING_CHECK, history::RunContext,
+    password_command::PasswordCommand, passwords::Passwords,
 };
-use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
+use {answers::SWEEP_BATCH_SIZE, error::Result, fields::UrlFields, history::Retention};
 
 /// The statements that create the tables in MySQL.
 #[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]

@@ -41,7 +41,7 @@ pub(super) trait Locks {
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>>;
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page>;
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()>;
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()>;
     fn unblock(&mut self, key: &Key) -> Result<bool>;
 }
 
@@ -188,8 +188,8 @@ impl<B: Backend> Store for B {
         Locks::page(self, after, limit)
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        Locks::block(self, key, length, claimant)
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        Locks::block(self, key, duration, claimant)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
@@ -227,7 +227,7 @@ impl<B: Backend> Store for B {
     fn check_in(&mut self, call: &CheckIn) -> Result<ScheduleState> {
         let rule = |rows: &mut Rows, now| call.apply(rows, now);
         let states = Records::amend(self, &call.key, Amendment::Decision, rule)?;
-        let state = ScheduleState::decisive(states)
+        let state = ScheduleState::choose_quorum_answer(states)
             .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
 
         if state.polls() {
@@ -254,7 +254,7 @@ impl<B: Backend> Store for B {
     }
 
     fn note_run(&mut self, entry: &Entry, start: &ScheduledStart) -> Result<()> {
-        let rule = |rows: &mut Rows, now| schedule::note_run(rows, entry, start, now);
+        let rule = |rows: &mut Rows, now| schedule::record_run_end(rows, entry, start, now);
         Records::amend(self, &entry.grant.key, Amendment::EndOfRun, rule).map(drop)
     }
 

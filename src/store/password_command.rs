@@ -31,13 +31,13 @@ impl PasswordCommand {
     pub(crate) fn source(&self) -> LoginSource {
         let own = self.clone();
         LoginSource {
-            read_ahead: Arc::new(move || own.fetched()),
+            read_ahead: Arc::new(move || own.prefetched()),
             ..self.command.clone()
         }
     }
 
     /// Runs the command. Logins get its result, even an error, until [`Self::discard`].
-    pub(crate) fn fetch(&self) {
+    pub(crate) fn prefetch(&self) {
         let result = (self.command.read)(None);
         self.state().fetched = Some(result);
     }
@@ -51,7 +51,7 @@ impl PasswordCommand {
         std::mem::take(&mut self.state().was_needed)
     }
 
-    fn fetched(&self) -> Option<Result<Fields>> {
+    fn prefetched(&self) -> Option<Result<Fields>> {
         let mut state = self.state();
         state.was_needed = true;
         state.fetched.clone()

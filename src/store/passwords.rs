@@ -13,7 +13,7 @@ impl Passwords {
             .filter(|line| !line.starts_with('#'))
             .find_map(|line| after_login(line, login))?;
 
-        let (password, _) = field(rest);
+        let (password, _) = split_field(rest);
         if password.is_empty() {
             return None;
         }
@@ -24,7 +24,7 @@ impl Passwords {
 /// Returns the rest of a line if its first four fields match. The field `*` matches anything.
 fn after_login<'a>(mut line: &'a str, login: [&str; 4]) -> Option<&'a str> {
     for wanted in login {
-        let (text, rest) = field(line);
+        let (text, rest) = split_field(line);
         if text != wanted && !line.starts_with("*:") {
             return None;
         }
@@ -34,7 +34,7 @@ fn after_login<'a>(mut line: &'a str, login: [&str; 4]) -> Option<&'a str> {
 }
 
 /// Returns the first field without its escapes, and what follows its colon.
-fn field(line: &str) -> (String, Option<&str>) {
+fn split_field(line: &str) -> (String, Option<&str>) {
     let mut text = String::new();
     let mut rest = line.chars();
     loop {

@@ -10,7 +10,7 @@ use super::error::StoreError;
 const PASSWORD_COMMAND: &str = "password-command (";
 
 /// Returns the text for a `password-command` that was set in `origin` and has gone wrong.
-pub(crate) fn about_password_command(origin: &str, what: &str) -> String {
+pub(crate) fn password_command_message(origin: &str, what: &str) -> String {
     format!("{PASSWORD_COMMAND}{origin}) {what}")
 }
 

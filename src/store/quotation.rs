@@ -1,7 +1,7 @@
 //! A server's text in a message.
 
 /// Longest quotation, in characters.
-const LONGEST: usize = 300;
+const MAX_QUOTED_CHARS: usize = 300;
 
 /// Returns a server's text as part of one line.
 pub(super) fn quote(text: &str) -> String {
@@ -11,7 +11,7 @@ pub(super) fn quote(text: &str) -> String {
         .collect();
 
     let mut line = words.join(" ");
-    if let Some((end, _)) = line.char_indices().nth(LONGEST) {
+    if let Some((end, _)) = line.char_indices().nth(MAX_QUOTED_CHARS) {
         line.replace_range(end.., "...");
     }
     line
@@ -24,6 +24,9 @@ mod tests {
     #[test]
     fn a_quotation_is_one_short_line() {
         assert_eq!(quote(" UPDATE t\r\n\tSET\x1b a\n"), "UPDATE t SET a");
-        assert_eq!(quote(&"ä".repeat(999)), "ä".repeat(LONGEST) + "...");
+        assert_eq!(
+            quote(&"ä".repeat(999)),
+            "ä".repeat(MAX_QUOTED_CHARS) + "..."
+        );
     }
 }

@@ -41,7 +41,7 @@ pub(crate) struct Written<T> {
 /// Like [`retry_until`], for a write that has to outlast a failover. Within the same time limit, it
 /// repeats the write until the replicas confirm it. The answer is the first one, because a
 /// repetition may find its own write.
-pub(crate) fn write<T>(
+pub(crate) fn write_durably<T>(
     store: &mut dyn Store,
     limit: Duration,
     mut call: impl FnMut(&mut dyn Store, bool) -> Result<T>,
@@ -75,7 +75,7 @@ pub fn give_back(
     entry: Option<&Entry>,
     limit: Duration,
 ) -> Result<Released> {
-    let written = write(store, limit, |store, doubtful| {
+    let written = write_durably(store, limit, |store, doubtful| {
         attempt_release(store, grant, end, entry, doubtful)
     })?;
     Ok(written.answer)

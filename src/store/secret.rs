@@ -22,7 +22,7 @@ impl Secret {
     }
 
     /// Describes an empty password, or stray whitespace or quotes in it, which are easy to miss.
-    pub(crate) fn oddity(&self) -> Option<&'static str> {
+    pub(crate) fn describe_oddity(&self) -> Option<&'static str> {
         let text = self.reveal();
         let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
         if text.is_empty() {
@@ -40,7 +40,7 @@ impl Secret {
 
     /// Rejects a part of a URL that contains a password parameter because of a wrong separator.
     /// Messages may show that part, and would leak the password.
-    pub(super) fn reject_in(text: &str) -> Result<(), &'static str> {
+    pub(super) fn reject_embedded_password(text: &str) -> Result<(), &'static str> {
         if password_in_parameter(text.as_bytes()).is_some() {
             return Err("write '?' before the first parameter, and '&' before the others");
         }
@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn reports_invisible_characters_in_a_password() {
-        let oddity = |text: &str| Secret::oddity(&Secret::new(text.to_owned())).unwrap_or_default();
+        let oddity =
+            |text: &str| Secret::describe_oddity(&Secret::new(text.to_owned())).unwrap_or_default();
         for plain in ["p", "p w", "'", "\"p'", "'p"] {
             assert_eq!(oddity(plain), "", "{plain}");
         }

@@ -20,7 +20,7 @@ impl UrlError {
     }
 
     /// For a text that names the source of the wrong value.
-    pub(super) fn located(text: String) -> Self {
+    pub(super) fn with_known_source(text: String) -> Self {
         Self {
             text,
             is_located: true,

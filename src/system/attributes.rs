@@ -12,12 +12,12 @@ const SIZE_MAX: usize = 64 << 10;
 
 /// Attributes that attest to a file's contents. The kernel regenerates them, so they are not
 /// copied.
-const OF_CONTENTS: [&[u8]; 2] = [b"security.ima", b"security.evm"];
+const CONTENT_ATTRIBUTES: [&[u8]; 2] = [b"security.ima", b"security.evm"];
 
 /// Gives a new file the attributes of another, in place of those that it has inherited.
 pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
-    let wanted = read(from)?;
-    let inherited = read(to)?;
+    let wanted = read_attributes(from)?;
+    let inherited = read_attributes(to)?;
 
     for name in inherited.keys().filter(|name| !wanted.contains_key(*name)) {
         // Ignore errors: a security label cannot be removed, and the old file did not need one.
@@ -36,7 +36,7 @@ pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
     Ok(())
 }
 
-fn read(file: &File) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
+fn read_attributes(file: &File) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
     let mut names = vec![0_u8; SIZE_MAX];
     let length = match flistxattr(file, &mut names[..]) {
         Err(Errno::NOTSUP) => 0,
@@ -46,7 +46,7 @@ fn read(file: &File) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
     let mut attributes = BTreeMap::new();
     let mut value = vec![0_u8; SIZE_MAX];
     for name in names[..length].split(|byte| *byte == 0) {
-        if !name.is_empty() && !OF_CONTENTS.contains(&name) {
+        if !name.is_empty() && !CONTENT_ATTRIBUTES.contains(&name) {
             let length = fgetxattr(file, name, &mut value[..])?;
             attributes.insert(name.to_vec(), value[..length].to_vec());
         }

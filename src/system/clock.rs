@@ -41,8 +41,8 @@ impl Tick {
 impl Add<Duration> for Tick {
     type Output = Self;
 
-    fn add(self, length: Duration) -> Self {
-        Self(self.0.saturating_add(length))
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(duration))
     }
 }
 
@@ -50,8 +50,8 @@ impl Sub<Duration> for Tick {
     type Output = Self;
 
     /// Subtracts a duration, saturating at boot time.
-    fn sub(self, length: Duration) -> Self {
-        Self(self.0.saturating_sub(length))
+    fn sub(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(duration))
     }
 }
 
@@ -115,10 +115,10 @@ fn read(clock: ClockId) -> Duration {
 /// Sleeps where there are no signals to handle, or where none may end the wait.
 /// Elsewhere, wait for events.
 #[expect(clippy::disallowed_methods, reason = "the one place that sleeps")]
-pub(crate) fn pause(length: Duration) {
+pub(crate) fn pause(duration: Duration) {
     #[cfg(test)]
-    crate::system::simulated::answer!(|host| host.now += length.as_millis() as i64);
-    std::thread::sleep(length);
+    crate::system::simulated::answer!(|host| host.now += duration.as_millis() as i64);
+    std::thread::sleep(duration);
 }
 
 /// Waits until one of the descriptors is readable or `limit` has passed, and returns

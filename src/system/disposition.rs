@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use nix::libc::{self, sigaction};
 
 pub(super) fn is_ignored(number: i32) -> bool {
-    swap(number, None).is_ok_and(|action| action.sa_sigaction == libc::SIG_IGN)
+    swap_action(number, None).is_ok_and(|action| action.sa_sigaction == libc::SIG_IGN)
 }
 
 /// Ignores a signal or gives it its default action, and returns the previous action.
@@ -21,17 +21,17 @@ pub(super) fn set_ignored(number: i32, ignored: bool) -> io::Result<sigaction> {
     if ignored {
         action.sa_sigaction = libc::SIG_IGN;
     }
-    swap(number, Some(&action))
+    swap_action(number, Some(&action))
 }
 
 /// Calls `send` with the signal temporarily reset to its default action.
 pub(super) fn with_default(number: i32, send: fn(i32)) {
     let previous = set_ignored(number, false).ok();
     send(number);
-    swap(number, previous.as_ref()).ok();
+    swap_action(number, previous.as_ref()).ok();
 }
 
-fn swap(number: i32, new: Option<&sigaction>) -> io::Result<sigaction> {
+fn swap_action(number: i32, new: Option<&sigaction>) -> io::Result<sigaction> {
     let new = new.map_or(ptr::null(), ptr::from_ref);
     // SAFETY: all zeroes is a valid `sigaction`. `new` is null, has no handler, or is what
     // an earlier call returned.

@@ -55,12 +55,12 @@ pub(crate) fn is_stream(path: &Path) -> bool {
 
 /// Reads a text file, see [`as_text`].
 pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
-    read(path).map(|bytes| as_text(&bytes))
+    read(path).map(|bytes| normalize_text(&bytes))
 }
 
 /// Undoes what Windows does to text: a byte-order mark, UTF-16 after such a mark, and CRLF.
 /// All other bytes stay, UTF-8 or not.
-pub(crate) fn as_text(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn normalize_text(bytes: &[u8]) -> Vec<u8> {
     let decoded = match bytes {
         [0xff, 0xfe, rest @ ..] => utf16_to_utf8(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16_to_utf8(rest, u16::from_be_bytes),

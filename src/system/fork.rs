@@ -37,7 +37,7 @@ pub(crate) fn spawn<T>(
             // None of the caller's code may run in this process afterwards.
             let result = catch_unwind(AssertUnwindSafe(|| {
                 drop(kept);
-                origin::rename(name);
+                origin::rename_process(name);
                 body(mask)
             }));
             let status = if matches!(result, Ok(Ok(()))) { 0 } else { 1 };
@@ -70,7 +70,7 @@ pub(crate) fn detach() -> io::Result<()> {
 
 /// Redirects the standard streams to `/dev/null`, because the reader of a pipe sees EOF only after
 /// every writer has closed it.
-pub(crate) fn release_streams() {
+pub(crate) fn redirect_streams_to_null() {
     if let Ok(null) = File::options().read(true).write(true).open("/dev/null") {
         unistd::dup2_stdin(&null).ok();
         unistd::dup2_stdout(&null).ok();
@@ -81,11 +81,11 @@ pub(crate) fn release_streams() {
 /// Moves this process into a session of its own, and closes every inherited descriptor at which
 /// somebody may wait for an end of file. Standard error stays if it is a file or a terminal.
 #[expect(unsafe_code, reason = "nothing in this process owns those descriptors")]
-pub(crate) fn leave_caller() -> io::Result<()> {
+pub(crate) fn detach_from_caller() -> io::Result<()> {
     unistd::setsid()?;
 
     let log = io::stderr().as_fd().try_clone_to_owned().map(File::from);
-    release_streams();
+    redirect_streams_to_null();
     if let Ok(log) = log
         && (log.is_terminal() || log.metadata().is_ok_and(|metadata| metadata.is_file()))
     {

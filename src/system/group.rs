@@ -25,22 +25,22 @@ impl PinnedGroup {
     /// Pins the group of a child that has not been reaped.
     pub(crate) fn new(leader: Pid) -> io::Result<Self> {
         let group = Self(UnixStream::pair()?.into());
-        group.set(libc::F_SETOWN, -leader.as_raw())?;
-        group.set(F_SETSIG, libc::SIGKILL)?;
-        group.set(libc::F_SETFL, libc::O_ASYNC)?;
+        group.fcntl_both_ends(libc::F_SETOWN, -leader.as_raw())?;
+        group.fcntl_both_ends(F_SETSIG, libc::SIGKILL)?;
+        group.fcntl_both_ends(libc::F_SETFL, libc::O_ASYNC)?;
         Ok(group)
     }
 
     /// Sends a signal to all members.
     pub(crate) fn signal(&self, number: i32) -> io::Result<()> {
-        self.set(F_SETSIG, number)?;
+        self.fcntl_both_ends(F_SETSIG, number)?;
         (&self.0[0]).write_all(&[0])?;
         (&self.0[1]).read_exact(&mut [0])?;
-        self.set(F_SETSIG, libc::SIGKILL)
+        self.fcntl_both_ends(F_SETSIG, libc::SIGKILL)
     }
 
     #[expect(unsafe_code, reason = "the nix crate lacks these commands")]
-    fn set(&self, command: i32, value: i32) -> io::Result<()> {
+    fn fcntl_both_ends(&self, command: i32, value: i32) -> io::Result<()> {
         for end in &self.0 {
             // SAFETY: the descriptor is open, and each of the commands takes a number.
             Errno::result(unsafe { libc::fcntl(end.as_raw_fd(), command, value) })?;
@@ -52,6 +52,6 @@ impl PinnedGroup {
 impl Drop for PinnedGroup {
     /// Leaves the group running.
     fn drop(&mut self) {
-        self.set(libc::F_SETFL, 0).ok();
+        self.fcntl_both_ends(libc::F_SETFL, 0).ok();
     }
 }

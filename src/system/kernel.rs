@@ -22,7 +22,7 @@ pub(crate) struct RefusedCall {
     errno: Errno,
 }
 
-struct Need {
+struct RequiredCall {
     call: &'static str,
     purpose: &'static str,
     /// Makes the call, and changes nothing.
@@ -30,18 +30,18 @@ struct Need {
 }
 
 /// What every holder of a lease needs.
-const FOR_A_LEASE: [Need; 3] = [
-    Need {
+const FOR_A_LEASE: [RequiredCall; 3] = [
+    RequiredCall {
         call: "clock_gettime(CLOCK_BOOTTIME)",
         purpose: "time a lease",
         probe: || clock_gettime(ClockId::CLOCK_BOOTTIME).map(drop),
     },
-    Need {
+    RequiredCall {
         call: "a timerfd on CLOCK_BOOTTIME",
         purpose: "time a lease",
         probe: || Timer::new()?.set(None),
     },
-    Need {
+    RequiredCall {
         call: "eventfd",
         purpose: "wait for the store",
         probe: || EventFd::from_flags(EfdFlags::EFD_CLOEXEC).map(drop),
@@ -49,23 +49,23 @@ const FOR_A_LEASE: [Need; 3] = [
 ];
 
 /// What a job needs in addition to `FOR_A_LEASE`.
-const FOR_A_JOB: [Need; 5] = [
-    Need {
+const FOR_A_JOB: [RequiredCall; 5] = [
+    RequiredCall {
         call: "prctl(PR_SET_CHILD_SUBREAPER)",
         purpose: "keep track of a job's processes",
         probe: || prctl::set_child_subreaper(prctl::get_child_subreaper().unwrap_or(false)),
     },
-    Need {
+    RequiredCall {
         call: "waitid",
         purpose: "see a job end",
-        probe: processes::check_questions,
+        probe: processes::check_waitid_support,
     },
-    Need {
+    RequiredCall {
         call: "signalfd",
         purpose: "see a job end",
         probe: || SignalFd::with_flags(&SigSet::empty(), SfdFlags::SFD_CLOEXEC).map(drop),
     },
-    Need {
+    RequiredCall {
         call: "socketpair(SOCK_SEQPACKET)",
         purpose: "talk to a job's guard",
         probe: || {
@@ -73,7 +73,7 @@ const FOR_A_JOB: [Need; 5] = [
             socketpair(AddressFamily::Unix, SockType::SeqPacket, None, flags).map(drop)
         },
     },
-    Need {
+    RequiredCall {
         call: "a sealed memfd",
         purpose: "show a job its lease",
         probe: || {
@@ -88,16 +88,16 @@ const FOR_A_JOB: [Need; 5] = [
 
 /// Checks that a lease can be held on this kernel.
 pub(crate) fn check_for_a_lease() -> Result<(), RefusedCall> {
-    FOR_A_LEASE.iter().try_for_each(Need::check)
+    FOR_A_LEASE.iter().try_for_each(RequiredCall::check)
 }
 
 /// Checks that a job can run under a lease on this kernel.
 pub(crate) fn check_for_a_job() -> Result<(), RefusedCall> {
     check_for_a_lease()?;
-    FOR_A_JOB.iter().try_for_each(Need::check)
+    FOR_A_JOB.iter().try_for_each(RequiredCall::check)
 }
 
-impl Need {
+impl RequiredCall {
     fn check(&self) -> Result<(), RefusedCall> {
         match (self.probe)() {
             // A shortage is not the kernel's fault, and the real call will report it.

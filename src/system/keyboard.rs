@@ -58,7 +58,7 @@ impl Keyboard {
     }
 
     /// Returns the keys pressed since the last call, without waiting.
-    pub(crate) fn presses(&mut self) -> io::Result<Vec<Press>> {
+    pub(crate) fn read_presses(&mut self) -> io::Result<Vec<Press>> {
         let mut bytes = [0; 4096];
         match self.tty.read(&mut bytes) {
             Ok(length) => Ok(decode(&String::from_utf8_lossy(&bytes[..length]))),
@@ -90,8 +90,8 @@ impl Drop for Keyboard {
 pub(crate) fn decode(input: &str) -> Vec<Press> {
     let mut letters = input.chars().peekable();
     let mut presses = Vec::new();
-    while let Some(letter) = letters.next() {
-        match letter {
+    while let Some(c) = letters.next() {
+        match c {
             '\x1b' if letters.next_if(|next| matches!(next, '[' | 'O')).is_some() => {
                 if let Some(press) = decode_sequence(&mut letters) {
                     presses.push(press);
@@ -100,8 +100,8 @@ pub(crate) fn decode(input: &str) -> Vec<Press> {
             '\x1b' => presses.push(Press::Escape),
             '\r' | '\n' => presses.push(Press::Enter),
             '\x7f' | '\x08' => presses.push(Press::Backspace),
-            _ if letter.is_control() => {}
-            _ => presses.push(Press::Letter(letter)),
+            _ if c.is_control() => {}
+            _ => presses.push(Press::Letter(c)),
         }
     }
     presses

@@ -85,7 +85,7 @@ impl<C: Clock> Moment<C> {
 impl HostTime {
     /// Returns the skew between two simultaneous readings: how many milliseconds the host's clock
     /// is ahead of the store's.
-    pub(crate) fn ahead_of(self, store_time: StoreTime) -> i64 {
+    pub(crate) fn millis_ahead_of(self, store_time: StoreTime) -> i64 {
         self.unix_millis.saturating_sub(store_time.unix_millis)
     }
 
@@ -110,8 +110,10 @@ impl StoreTime {
 impl<C: Clock> Add<Duration> for Moment<C> {
     type Output = Self;
 
-    fn add(self, length: Duration) -> Self {
-        let later = self.unix_millis.saturating_add_unsigned(to_millis(length));
+    fn add(self, duration: Duration) -> Self {
+        let later = self
+            .unix_millis
+            .saturating_add_unsigned(to_millis(duration));
         Self::from_unix_millis(later)
     }
 }
@@ -119,8 +121,10 @@ impl<C: Clock> Add<Duration> for Moment<C> {
 impl<C: Clock> Sub<Duration> for Moment<C> {
     type Output = Self;
 
-    fn sub(self, length: Duration) -> Self {
-        let earlier = self.unix_millis.saturating_sub_unsigned(to_millis(length));
+    fn sub(self, duration: Duration) -> Self {
+        let earlier = self
+            .unix_millis
+            .saturating_sub_unsigned(to_millis(duration));
         Self::from_unix_millis(earlier)
     }
 }
@@ -149,8 +153,8 @@ impl AnyTime for i64 {
     }
 }
 
-fn to_millis(length: Duration) -> u64 {
-    u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
+fn to_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -165,7 +169,7 @@ mod tests {
         assert_eq!(min.just_before(), min);
         assert_eq!(min.since(StoreTime::MAX), Duration::ZERO);
         assert_eq!(StoreTime::MAX.millis_after(min), i64::MAX);
-        assert_eq!(HostTime::MAX.ahead_of(min), i64::MAX);
+        assert_eq!(HostTime::MAX.millis_ahead_of(min), i64::MAX);
         assert_eq!(HostTime::MAX.corrected_for(i64::MIN), StoreTime::MAX);
     }
 
@@ -173,7 +177,7 @@ mod tests {
     fn correcting_for_the_skew_gives_the_time_of_the_store() {
         let host = HostTime::from_unix_millis(5000);
         let store = StoreTime::from_unix_millis(2000);
-        assert_eq!(host.ahead_of(store), 3000);
+        assert_eq!(host.millis_ahead_of(store), 3000);
         assert_eq!(host.corrected_for(3000), store);
     }
 

@@ -17,7 +17,7 @@ pub(crate) struct NoticeListener(UnixListener);
 
 impl NoticeListener {
     pub(crate) fn new(name: &str) -> io::Result<Self> {
-        let (own, address) = endpoint(name)?;
+        let (own, address) = socket_and_address(name)?;
         socket::bind(own.as_raw_fd(), &address)?;
         socket::listen(&own, Backlog::MAXCONN)?;
         Ok(Self(own.into()))
@@ -43,12 +43,12 @@ impl AsFd for NoticeListener {
 
 /// Sends a notice to the named listener, if there is one. Never blocks.
 pub(crate) fn notify(name: &str) {
-    if let Ok((own, address)) = endpoint(name) {
+    if let Ok((own, address)) = socket_and_address(name) {
         socket::connect(own.as_raw_fd(), &address).ok();
     }
 }
 
-fn endpoint(name: &str) -> nix::Result<(OwnedFd, UnixAddr)> {
+fn socket_and_address(name: &str) -> nix::Result<(OwnedFd, UnixAddr)> {
     let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
     let own = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
     // Other versions of dblock use the same name.

@@ -17,7 +17,7 @@ use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 
 use crate::system::disposition::{is_ignored, set_ignored};
 
-static CLOSED: AtomicU8 = AtomicU8::new(0);
+static CLOSED_STREAMS: AtomicU8 = AtomicU8::new(0);
 static PIPE_IGNORED: AtomicBool = AtomicBool::new(false);
 static FILE_SIZE_IGNORED: AtomicBool = AtomicBool::new(false);
 
@@ -34,7 +34,7 @@ extern "C" fn record() {
     for descriptor in 0..3 {
         // SAFETY: F_GETFD takes no argument and changes nothing.
         if unsafe { libc::fcntl(descriptor, libc::F_GETFD) } == -1 {
-            CLOSED.fetch_or(1 << descriptor, Ordering::Relaxed);
+            CLOSED_STREAMS.fetch_or(1 << descriptor, Ordering::Relaxed);
         }
     }
     PIPE_IGNORED.store(is_ignored(libc::SIGPIPE), Ordering::Relaxed);
@@ -44,7 +44,7 @@ extern "C" fn record() {
 /// Returns whether a standard descriptor (0, 1 or 2) was closed at the start.
 #[must_use]
 pub fn was_closed(descriptor: u8) -> bool {
-    CLOSED.load(Ordering::Relaxed) & (1 << descriptor) != 0
+    CLOSED_STREAMS.load(Ordering::Relaxed) & (1 << descriptor) != 0
 }
 
 /// Returns whether SIGPIPE was ignored at the start.
@@ -69,7 +69,7 @@ static CORE_LIMITS: OnceLock<(rlim_t, rlim_t)> = OnceLock::new();
 /// limit is zero, only root can set this limit; such a program receives the zero and
 /// should respect it. `PR_SET_DUMPABLE` would protect more, but then the job could
 /// not read the state of its lease.
-pub(crate) fn prevent_cores() {
+pub(crate) fn prevent_core_dumps() {
     if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_CORE)
         && soft != 1
         && setrlimit(Resource::RLIMIT_CORE, 1, hard.max(1)).is_ok()
@@ -109,7 +109,7 @@ pub(crate) fn change_command_line(change: impl FnOnce(&mut [u8])) {
 }
 
 /// Sets this process's name and command line, truncated to the original length.
-pub(crate) fn rename(name: &CStr) {
+pub(crate) fn rename_process(name: &CStr) {
     nix::sys::prctl::set_name(name).ok();
     change_command_line(|line| {
         line.fill(0);

@@ -6,7 +6,7 @@ use std::str::CharIndices;
 /// How deeply quotes and substitutions may be nested.
 const DEPTH_MAX: usize = 50;
 
-type Letters<'a> = Peekable<CharIndices<'a>>;
+type IndexedChars<'a> = Peekable<CharIndices<'a>>;
 
 /// Quotes a word for a shell, if necessary.
 #[must_use]
@@ -39,29 +39,29 @@ pub(crate) fn quote_for_any_shell(word: &str) -> String {
 
     let mut inside = String::new();
     let mut letters = word.chars().peekable();
-    while let Some(letter) = letters.next() {
-        match (letter, letters.peek()) {
+    while let Some(c) = letters.next() {
+        match (c, letters.peek()) {
             ('\'', _) => inside += r"'\''",
             // Within single quotes, fish treats `\\` and `\'` as escapes.
             ('\\', None | Some('\\' | '\'')) => inside += r"'\\'",
-            _ => inside.push(letter),
+            _ => inside.push(c),
         }
     }
     format!("'{inside}'")
 }
 
 /// Splits a line of words that [`quote`] has quoted. For any other line the result is meaningless.
-pub(crate) fn words(line: &str) -> Vec<String> {
+pub(crate) fn split_quoted_words(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word = String::new();
     let mut is_quoted = false;
     let mut letters = line.chars();
-    while let Some(letter) = letters.next() {
-        match letter {
+    while let Some(c) = letters.next() {
+        match c {
             '\'' => is_quoted = !is_quoted,
             '\\' if !is_quoted => word.extend(letters.next()),
             ' ' if !is_quoted => words.push(std::mem::take(&mut word)),
-            _ => word.push(letter),
+            _ => word.push(c),
         }
     }
     words.push(word);
@@ -71,7 +71,7 @@ pub(crate) fn words(line: &str) -> Vec<String> {
 /// Skips what follows a `$` or a backtick, if that begins a substitution.
 pub(crate) fn skip_substitution(
     first: char,
-    letters: &mut Letters<'_>,
+    letters: &mut IndexedChars<'_>,
     depth: usize,
 ) -> Option<()> {
     if first == '`' {
@@ -86,7 +86,7 @@ pub(crate) fn skip_substitution(
 }
 
 /// Skips past `end`, and past all that is nested before it. Returns `None` if `end` does not come.
-fn skip_until(end: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> {
+fn skip_until(end: char, letters: &mut IndexedChars<'_>, depth: usize) -> Option<()> {
     let depth = depth + 1;
     if depth > DEPTH_MAX {
         return None;
@@ -96,7 +96,7 @@ fn skip_until(end: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> 
         // The order of the arms matters: within single quotes nothing is special, within backticks
         // only a backslash, and within double quotes also a substitution.
         match (end, letters.next()?.1) {
-            (_, letter) if letter == end => return Some(()),
+            (_, c) if c == end => return Some(()),
             ('\'', _) => {}
             (_, '\\') => drop(letters.next()),
             ('`', _) => {}

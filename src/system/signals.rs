@@ -236,7 +236,7 @@ pub fn heed_children() -> io::Result<()> {
 }
 
 /// Lets a [`Relay`] that is installed later receive SIGALRM, even if it was ignored or blocked.
-pub(crate) fn heed_alarm() -> io::Result<()> {
+pub(crate) fn enable_alarm_signal() -> io::Result<()> {
     set_ignored(libc::SIGALRM, false)?;
     Ok(SigSet::from(Signal::SIGALRM).thread_unblock()?)
 }

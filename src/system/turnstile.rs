@@ -22,7 +22,7 @@ use super::processes::Entry;
 const INSIDE_MAX: usize = 2;
 
 /// An occupant that has not left after this time no longer counts, and a spare place opens.
-const STUCK: Duration = Duration::from_secs(3);
+const STUCK_AFTER: Duration = Duration::from_secs(3);
 
 /// The number of places, the spare ones included.
 const PLACES: usize = 16;
@@ -62,7 +62,7 @@ impl Turnstile {
 
         let mut inside = Vec::new();
         for place in 0..PLACES {
-            match self.take(place) {
+            match self.take_place(place) {
                 Ok(own) => {
                     self.own_place = Some(own);
                     break;
@@ -76,7 +76,7 @@ impl Turnstile {
             }
             if inside.len() == INSIDE_MAX {
                 if self.watched.is_none() {
-                    // Start the `STUCK` timeout of all occupants now, instead of two at a time.
+                    // Start the `STUCK_AFTER` timeout of all occupants now, instead of two at a time.
                     for spare in place + 1..PLACES {
                         self.has_active_occupant(spare, now);
                     }
@@ -110,7 +110,7 @@ impl Turnstile {
         self.watched = None;
     }
 
-    fn take(&self, place: usize) -> nix::Result<OwnedFd> {
+    fn take_place(&self, place: usize) -> nix::Result<OwnedFd> {
         let listener = new_socket()?;
         bind(listener.as_raw_fd(), &self.address(place)?)?;
         listen(&listener, Backlog::MAXCONN)?;
@@ -120,18 +120,18 @@ impl Turnstile {
     fn has_active_occupant(&mut self, place: usize, now: Tick) -> bool {
         self.occupants[place].take_if(|occupant| occupant.has_left());
         if self.occupants[place].is_none() {
-            self.occupants[place] = self.meet_occupant(place, now);
+            self.occupants[place] = self.connect_to_occupant(place, now);
         }
 
         self.occupants[place]
             .as_ref()
-            .is_some_and(|occupant| now - occupant.seen_at < STUCK)
+            .is_some_and(|occupant| now - occupant.seen_at < STUCK_AFTER)
     }
 
     /// Connects to the occupant of a place. Ignores another user's process, because anybody can
     /// bind the name. Also ignores a stopped process, which every newcomer would otherwise wait
     /// for.
-    fn meet_occupant(&self, place: usize, now: Tick) -> Option<Occupant> {
+    fn connect_to_occupant(&self, place: usize, now: Tick) -> Option<Occupant> {
         let connection = new_socket().ok()?;
         connect(connection.as_raw_fd(), &self.address(place).ok()?).ok()?;
 

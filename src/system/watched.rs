@@ -14,11 +14,11 @@ use crate::system::clock;
 use crate::system::processes::{self, Entry};
 
 /// How often to poll a process that has no pidfd.
-pub(crate) const POLL: Duration = Duration::from_millis(100);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A process that was alive, and could be signalled, when it was found.
 #[derive(Debug)]
-pub(crate) struct Watched {
+pub(crate) struct WatchedProcess {
     pid: Pid,
     identity: Identity,
 }
@@ -31,11 +31,11 @@ enum Identity {
     Listed(Entry),
 }
 
-impl Watched {
+impl WatchedProcess {
     /// Finds the process with this positive pid. Fails with ESRCH if there is none or it is
     /// dead, and with EPERM if it may not be signalled.
     pub(crate) fn find(pid: Pid) -> Result<Self, Errno> {
-        let identity = match processes::pin(pid) {
+        let identity = match processes::open_pidfd(pid) {
             Ok(pinned) => Identity::Pinned(pinned),
             // EINVAL and ENOENT mean that the id belongs to a thread.
             Err(Errno::ESRCH | Errno::EINVAL | Errno::ENOENT) => return Err(Errno::ESRCH),
@@ -74,7 +74,7 @@ impl Watched {
             Identity::Pinned(pinned) => {
                 clock::await_readable(&[pinned.as_fd()], Duration::ZERO) == Ok(true)
             }
-            Identity::Listed(entry) => entry.again().is_none(),
+            Identity::Listed(entry) => entry.reread().is_none(),
         }
     }
 
@@ -85,7 +85,7 @@ impl Watched {
                 None => false,
             };
             if !has_waited {
-                clock::pause(POLL);
+                clock::pause(POLL_INTERVAL);
             }
         }
     }
@@ -93,7 +93,7 @@ impl Watched {
     /// Signals the process, unless it has ended.
     pub(crate) fn signal(&self, number: i32) -> io::Result<()> {
         match &self.identity {
-            Identity::Pinned(pinned) => processes::send_pinned(pinned, number),
+            Identity::Pinned(pinned) => processes::send_by_pidfd(pinned, number),
             Identity::Listed(entry) => processes::signal(entry, number),
         }
     }
@@ -111,15 +111,19 @@ mod tests {
         let cat = Command::new("cat").stdin(Stdio::piped()).spawn();
         let mut cat = cat.expect("cat starts");
         let pid = Pid::from_raw(cat.id().cast_signed());
-        let pinned = Watched::find(pid).expect("it is alive");
+        let pinned = WatchedProcess::find(pid).expect("it is alive");
         let identity = Identity::Listed(Entry::of(pid).expect("an entry"));
-        let listed = Watched { pid, identity };
+        let listed = WatchedProcess { pid, identity };
         assert!(!pinned.has_ended() && !listed.has_ended());
 
         listed.signal(nix::libc::SIGKILL).expect("it is ours");
         listed.await_end();
         pinned.await_end();
-        assert_eq!(Watched::find(pid).err(), Some(Errno::ESRCH), "a zombie");
+        assert_eq!(
+            WatchedProcess::find(pid).err(),
+            Some(Errno::ESRCH),
+            "a zombie"
+        );
         cat.wait().expect("it is reaped");
         assert!(pinned.has_ended() && listed.has_ended());
     }

@@ -2,16 +2,16 @@
 
 use crate::health::CheckResult;
 use crate::health::Level;
-use crate::output::plain;
+use crate::output::sanitize;
 
 /// Maximum number of findings in the line.
-const LISTED: usize = 5;
+const FINDINGS_MAX: usize = 5;
 
 /// Returns the worst level, its findings, and the performance data.
-pub(crate) fn line(result: &CheckResult) -> String {
+pub(crate) fn status_line(result: &CheckResult) -> String {
     // Monitoring systems parse the text after `|` as performance data.
-    let summary = plain(&summary(result)).replace('|', "\u{a6}");
-    format!("{summary}{}\n", performance(result))
+    let summary = sanitize(&summary(result)).replace('|', "\u{a6}");
+    format!("{summary}{}\n", performance_data(result))
 }
 
 fn summary(result: &CheckResult) -> String {
@@ -22,7 +22,7 @@ fn summary(result: &CheckResult) -> String {
         Level::Unknown => "UNKNOWN",
     };
     let texts = result.worst_findings();
-    let findings = match texts.split_at(texts.len().min(LISTED)) {
+    let findings = match texts.split_at(texts.len().min(FINDINGS_MAX)) {
         ([], _) => "no problems with the locks".to_owned(),
         (listed, []) => listed.join("; "),
         (listed, more) => format!("{}; and {} more", listed.join("; "), more.len()),
@@ -30,7 +30,7 @@ fn summary(result: &CheckResult) -> String {
     format!("{level}: {findings}")
 }
 
-fn performance(result: &CheckResult) -> String {
+fn performance_data(result: &CheckResult) -> String {
     if result.level() == Level::Unknown {
         return String::new();
     }

@@ -7,9 +7,9 @@ use crate::records::RunDetails;
 use crate::system::signals;
 
 /// Returns how a lease ended, in a word or two.
-pub(super) fn outcome(entry: &Entry) -> String {
+pub(super) fn outcome_label(entry: &Entry) -> String {
     match (entry.ending, entry.status, entry.signal) {
-        _ if entry.why_resolved().is_some() => "resolved".to_owned(),
+        _ if entry.resolution_reason().is_some() => "resolved".to_owned(),
         _ if entry.is_by_operator() => {
             let reason = entry.reason.as_deref().unwrap_or_default();
             reason.split(' ').next().unwrap_or_default().to_owned()
@@ -35,18 +35,18 @@ pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
 }
 
 /// Returns why a lease ended, without the key, which is shown next to it.
-pub(super) fn reason(entry: &Entry) -> Option<String> {
+pub(super) fn reason_without_key(entry: &Entry) -> Option<String> {
     let whole = whole_reason(entry)?;
     Some(end_reasons::without_key(&whole, &entry.grant.key))
 }
 
 /// Says that somebody has stopped a run, which its ending does not show.
-pub(super) fn stop(details: &RunDetails) -> Option<String> {
+pub(super) fn stop_remark(details: &RunDetails) -> Option<String> {
     Some(format!("interrupted by {}", details.stopped_by.as_ref()?))
 }
 
 /// Says that a run has taken over from an interrupted one.
-pub(super) fn restart(details: &RunDetails) -> Option<String> {
+pub(super) fn restart_remark(details: &RunDetails) -> Option<String> {
     let host = details.restart_of.as_ref()?;
     Some(format!("started again after an interruption on {host}"))
 }

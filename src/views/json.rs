@@ -226,19 +226,22 @@ pub(crate) struct DueTimes {
 }
 
 impl DueTimes {
-    pub(crate) fn of(start: Option<&ScheduledStart>) -> Self {
+    pub(crate) fn from_start(start: Option<&ScheduledStart>) -> Self {
         let Some(start) = start else {
             return Self::default();
         };
         Self {
-            due: start.format(start.due_at),
-            last_due: start.admission.last_due.and_then(|at| start.format(at)),
+            due: start.format_rfc3339(start.due_at),
+            last_due: start
+                .admission
+                .last_due
+                .and_then(|at| start.format_rfc3339(at)),
         }
     }
 
     /// Returns the due times as environment variables for a job or a hook. An unknown last due time
     /// is set to an empty value, so that it is not inherited from an enclosing job.
-    pub(crate) fn variables(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn env_variables(&self) -> Vec<(&'static str, String)> {
         let Some(due) = self.due.clone() else {
             return Vec::new();
         };

@@ -11,11 +11,11 @@ use std::time::Duration;
 use crate::alert::severity_of;
 use crate::health::{AlertSeverity, DiagnosisKind, Facts, Overview};
 use crate::lock::{Grant, Holder, Key};
-use crate::output::text::plain;
+use crate::output::text::sanitize;
 use crate::system::moment::{AnyTime, HostTime, StoreTime};
 
 /// Maximum number of keys that become labels only because they are in trouble.
-const UNNAMED: usize = 100;
+const UNNAMED_KEYS_MAX: usize = 100;
 
 /// The name and the help text of the one metric that outlasts an outage.
 const LAST_SUCCESS: (&str, &str) = (
@@ -39,14 +39,14 @@ type Sample = (String, String);
 type Metric = (&'static str, &'static str, Vec<Sample>);
 
 pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
-    let mut metrics = liveness(true, overview.now);
-    metrics.extend(totals(overview, named));
-    metrics.push(severities(overview, named));
-    metrics.extend(misses(overview, named));
+    let mut metrics = liveness_metrics(true, overview.now);
+    metrics.extend(total_metrics(overview, named));
+    metrics.push(severity_metric(overview, named));
+    metrics.extend(miss_metrics(overview, named));
     if !named.is_empty() {
-        metrics.extend(by_key(named));
+        metrics.extend(named_key_metrics(named));
     }
-    text(metrics)
+    format_metrics(metrics)
 }
 
 /// Returns all that can be said without the store. The last successes are taken from the `previous`
@@ -58,11 +58,11 @@ pub(crate) fn render_outage(previous: &str, now: HostTime) -> String {
         .filter_map(|line| parse_sample(line, name))
         .collect();
 
-    let mut metrics = liveness(false, now);
+    let mut metrics = liveness_metrics(false, now);
     if !last_successes.is_empty() {
         metrics.push((name, help, last_successes));
     }
-    text(metrics)
+    format_metrics(metrics)
 }
 
 /// Reads a line such as `name{key="a"} 1.5`.
@@ -74,7 +74,7 @@ fn parse_sample(line: &str, name: &str) -> Option<Sample> {
     Some((labels.to_owned(), value.to_owned()))
 }
 
-fn text(metrics: Vec<Metric>) -> String {
+fn format_metrics(metrics: Vec<Metric>) -> String {
     let mut text = String::new();
     for (name, help, samples) in metrics {
         // Only Prometheus' counters may have this suffix.
@@ -91,7 +91,7 @@ fn text(metrics: Vec<Metric>) -> String {
     text
 }
 
-fn liveness(is_up: bool, now: HostTime) -> Vec<Metric> {
+fn liveness_metrics(is_up: bool, now: HostTime) -> Vec<Metric> {
     vec![
         (
             "dblock_up",
@@ -101,16 +101,19 @@ fn liveness(is_up: bool, now: HostTime) -> Vec<Metric> {
         (
             "dblock_collected_timestamp_seconds",
             "Time when these metrics were written.",
-            vec![(String::new(), timestamp(now))],
+            vec![(String::new(), format_timestamp(now))],
         ),
     ]
 }
 
-/// Returns the entries whose keys become labels: the first [`UNNAMED`], and those that are named.
-fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&'a Key, T)> {
+/// Returns the entries whose keys become labels: the first [`UNNAMED_KEYS_MAX`], and those that are named.
+fn entries_to_label<'a, T>(
+    entries: Vec<(&'a Key, T)>,
+    named: &[NamedKey<'_>],
+) -> Vec<(&'a Key, T)> {
     let mut kept = Vec::new();
     for (place, (key, value)) in entries.into_iter().enumerate() {
-        if place < UNNAMED || named.iter().any(|named| named.facts.key == key) {
+        if place < UNNAMED_KEYS_MAX || named.iter().any(|named| named.facts.key == key) {
             kept.push((key, value));
         }
     }
@@ -120,8 +123,8 @@ fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&
 /// Returns the severities of the named keys and of all keys in `dblock_key_trouble`, even a
 /// severity of 0: the shipped rules assume that a diagnosis without a severity comes from an
 /// earlier version.
-fn severities(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
-    let troubles = labelled(overview.troubles(), named);
+fn severity_metric(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
+    let troubles = entries_to_label(overview.troubles(), named);
     let mut keys = BTreeSet::from_iter(troubles.into_iter().map(|(key, _)| key));
     keys.extend(named.iter().map(|named| named.facts.key));
 
@@ -144,19 +147,19 @@ fn severities(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
 }
 
 /// Returns the misses of the named keys, and of the keys with the latest misses.
-fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+fn miss_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let mut misses: Vec<_> = overview
         .schedules
         .iter()
-        .filter_map(|schedule| Some((schedule.job.key(), schedule.missed()?)))
+        .filter_map(|schedule| Some((schedule.job.key(), schedule.last_gap()?)))
         .collect();
     misses.sort_by_key(|(_, missed)| Reverse(missed.last));
 
     let mut totals = Vec::new();
     let mut times = Vec::new();
-    for (key, missed) in labelled(misses, named) {
+    for (key, missed) in entries_to_label(misses, named) {
         totals.push(sample(&[("key", key)], missed.total));
-        times.push(sample(&[("key", key)], timestamp(missed.last)));
+        times.push(sample(&[("key", key)], format_timestamp(missed.last)));
     }
 
     vec![
@@ -173,7 +176,7 @@ fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     ]
 }
 
-fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+fn total_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let total = |count: usize| vec![(String::new(), count.to_string())];
     let states = ["held", "revoked", "expired", "closing", "blocked"].map(|state| {
         let rows = overview
@@ -188,7 +191,7 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         .filter(|schedule| schedule.job.is_overdue());
     let kinds =
         DiagnosisKind::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
-    let troubles = labelled(overview.troubles(), named)
+    let troubles = entries_to_label(overview.troubles(), named)
         .into_iter()
         .map(|(key, diagnosis)| sample(&[("key", key), ("diagnosis", &diagnosis.kind)], 1));
 
@@ -226,55 +229,57 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     ]
 }
 
-fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
+fn named_key_metrics(named: &[NamedKey<'_>]) -> Vec<Metric> {
     vec![
         (
             "dblock_key_waiters",
             "Number of processes waiting for this key.",
-            per_key(named, |key| Some(key.facts.waiters.len())),
+            samples_per_key(named, |key| Some(key.facts.waiters.len())),
         ),
         (
             "dblock_key_skips_in_a_row",
             "Number of attempts that found the key busy since it was last granted.",
-            per_key(named, |key| Some(key.skipped)),
+            samples_per_key(named, |key| Some(key.skipped)),
         ),
         (
             "dblock_key_overdue",
             "1 if a job with --every has missed its time, else 0.",
-            per_key(named, |key| {
+            samples_per_key(named, |key| {
                 Some(u8::from(key.facts.schedule?.job.is_overdue()))
             }),
         ),
         (
             "dblock_lease_held_seconds",
             "Time since the current lease was granted.",
-            per_live_lease(named, |row| row.held),
+            samples_per_live_lease(named, |row| row.held),
         ),
         (
             "dblock_lease_remaining_seconds",
             "Time until the current lease expires.",
-            per_live_lease(named, |row| row.remaining),
+            samples_per_live_lease(named, |row| row.remaining),
         ),
         (
             "dblock_last_end_timestamp_seconds",
             "Time when the key's last lease ended.",
-            per_key(named, |key| key.last_end.map(timestamp)),
+            samples_per_key(named, |key| key.last_end.map(format_timestamp)),
         ),
         (
             LAST_SUCCESS.0,
             LAST_SUCCESS.1,
-            per_key(named, |key| key.last_success.map(timestamp)),
+            samples_per_key(named, |key| key.last_success.map(format_timestamp)),
         ),
         (
             "dblock_last_success_duration_seconds",
             "How long the key's last successful run took.",
-            per_key(named, |key| Some(seconds(key.facts.success()?.took?))),
+            samples_per_key(named, |key| {
+                Some(format_seconds(key.facts.last_success()?.took?))
+            }),
         ),
     ]
 }
 
 /// Returns a sample for each key that has a value.
-fn per_key<T: Display>(
+fn samples_per_key<T: Display>(
     named: &[NamedKey<'_>],
     value_of: fn(&NamedKey<'_>) -> Option<T>,
 ) -> Vec<Sample> {
@@ -287,7 +292,10 @@ fn per_key<T: Display>(
     samples
 }
 
-fn per_live_lease(named: &[NamedKey<'_>], value_of: fn(&Holder) -> Duration) -> Vec<Sample> {
+fn samples_per_live_lease(
+    named: &[NamedKey<'_>],
+    value_of: fn(&Holder) -> Duration,
+) -> Vec<Sample> {
     named
         .iter()
         .flat_map(|key| key.facts.rows)
@@ -295,17 +303,17 @@ fn per_live_lease(named: &[NamedKey<'_>], value_of: fn(&Holder) -> Duration) -> 
         .map(|row| {
             let Grant { key, slot, .. } = &row.grant;
             let host = &row.claimant.host;
-            let value = seconds(value_of(row));
+            let value = format_seconds(value_of(row));
             sample(&[("key", key), ("slot", slot), ("host", host)], value)
         })
         .collect()
 }
 
-fn seconds(length: Duration) -> String {
-    format!("{:.3}", length.as_secs_f64())
+fn format_seconds(duration: Duration) -> String {
+    format!("{:.3}", duration.as_secs_f64())
 }
 
-fn timestamp(at: impl AnyTime) -> String {
+fn format_timestamp(at: impl AnyTime) -> String {
     let millis = at.to_unix_millis();
     format!("{}.{:03}", millis.div_euclid(1000), millis.rem_euclid(1000))
 }
@@ -313,7 +321,7 @@ fn timestamp(at: impl AnyTime) -> String {
 fn sample(labels: &[(&str, &dyn Display)], value: impl Display) -> Sample {
     let mut pairs = Vec::new();
     for (name, text) in labels {
-        let escaped = plain(&text.to_string())
+        let escaped = sanitize(&text.to_string())
             .replace('\\', r"\\")
             .replace('"', "\\\"");
         pairs.push(format!("{name}=\"{escaped}\""));

@@ -16,4 +16,4 @@ pub(crate) use history::history_table;
 pub(crate) use json::{
     AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
 };
-pub(crate) use tables::{JOBS_LISTED, config_table, findings};
+pub(crate) use tables::{JOBS_LISTED, config_table, render_findings};

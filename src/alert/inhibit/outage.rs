@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 use crate::health::suggestions::Rerun;
 use crate::health::{Diagnosis, DiagnosisKind, Facts, Overview, Symptom};
 use crate::lock::{Holder, Key, Kind, State};
-use crate::output::text::moment_in_zone;
+use crate::output::text::format_time_with_zone;
 use crate::records::journal::Missed;
 use crate::records::{Ledger, LedgerEntry};
-use crate::schedule::is_usual;
+use crate::schedule::is_usual_duration;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How long a job may take to run again by itself.
-const RECOVERY: Duration = Duration::from_secs(3600);
+const RECOVERY_WINDOW: Duration = Duration::from_secs(3600);
 
 /// How much earlier than its last successful read `dblock alert` assumes an outage to begin. If
 /// cron starts it and a job in the same minute, the store may have answered only one of them.
@@ -29,7 +29,7 @@ const SAME_MINUTE: Duration = Duration::from_secs(60);
 const LONGEST_PAUSE: Duration = Duration::from_secs(75 * 60);
 
 /// How long an outage is assumed to have lasted if it is noticed after more than `LONGEST_PAUSE`.
-const UNNOTICED: Duration = Duration::from_secs(15 * 60);
+const ASSUMED_UNNOTICED_TIME: Duration = Duration::from_secs(15 * 60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -56,7 +56,7 @@ impl Outage {
     ) -> Self {
         let noticed_at = noticed.taken_as_store_time().min(now);
         let last_seen = if noticed_at.since(last_seen) > LONGEST_PAUSE {
-            noticed_at - UNNOTICED
+            noticed_at - ASSUMED_UNNOTICED_TIME
         } else {
             last_seen - SAME_MINUTE
         };
@@ -91,9 +91,9 @@ impl Outage {
     }
 
     /// Merges two outages if the jobs have had no time to recover between them.
-    pub(in crate::alert) fn joined_to(mut self, earlier: Option<Self>) -> Self {
+    pub(in crate::alert) fn merged_with(mut self, earlier: Option<Self>) -> Self {
         if let Some(earlier) = earlier
-            && self.last_seen.since(earlier.ended) < RECOVERY
+            && self.last_seen.since(earlier.ended) < RECOVERY_WINDOW
         {
             self.last_seen = earlier.last_seen;
             self.noticed = earlier.noticed;
@@ -102,11 +102,11 @@ impl Outage {
         self
     }
 
-    pub(in crate::alert) fn jobs(&self) -> impl Iterator<Item = &str> {
+    pub(in crate::alert) fn affected_keys(&self) -> impl Iterator<Item = &str> {
         self.jobs.iter().map(String::as_str)
     }
 
-    pub(in crate::alert) fn unscheduled(&self) -> impl Iterator<Item = &str> {
+    pub(in crate::alert) fn stopped_unscheduled_keys(&self) -> impl Iterator<Item = &str> {
         self.unscheduled.iter().map(String::as_str)
     }
 
@@ -119,7 +119,9 @@ impl Outage {
     /// Returns whether a run that began before the end of the outage has lost its lease.
     fn has_stopped_a_run(&self, facts: Facts<'_>) -> bool {
         let has_silent_run = facts.rows.iter().any(|row| {
-            row.kind == Kind::Run && is_silent(row) && self.is_before_end(row.grant_time())
+            row.kind == Kind::Run
+                && has_stopped_renewing(row)
+                && self.is_before_end(row.grant_time())
         });
         if has_silent_run {
             return true;
@@ -158,7 +160,7 @@ impl Outage {
     /// Returns whether the outage is the reason for a diagnosis.
     pub(in crate::alert) fn inhibits(&self, kind: DiagnosisKind, facts: Facts<'_>) -> bool {
         let is_affected = self.jobs.contains(facts.key.as_str());
-        if !is_affected || facts.has_missed_its_chance_after(self.ended) {
+        if !is_affected || facts.has_failed_to_start_since(self.ended) {
             return false;
         }
 
@@ -172,31 +174,35 @@ impl Outage {
     /// Returns whether the job may yet run without anybody's help.
     pub(in crate::alert) fn may_recover(&self, facts: Facts<'_>) -> bool {
         if let Some(run) = facts.oldest_row(Holder::is_running) {
-            let usual = facts.usual();
+            let usual = facts.usual_duration();
             let grace = facts.schedule.and_then(|state| state.job.records.grace());
-            let allowed = RECOVERY.max(grace.unwrap_or_default());
-            return run.held < allowed || (usual.is_some() && is_usual(run.held, usual));
+            let allowed = RECOVERY_WINDOW.max(grace.unwrap_or_default());
+            return run.held < allowed || (usual.is_some() && is_usual_duration(run.held, usual));
         }
 
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             return false;
         };
         // Under `--at-most-once`, a person has to check how far the run got.
-        if facts.host_of_only_run().is_some() {
+        if facts.host_of_at_most_once_run().is_some() {
             return false;
         }
 
         let Some(due) = job.last_open_due_time(self.ended) else {
             return false;
         };
-        let is_due_again_soon = job.next_due(due).since(self.ended) <= RECOVERY;
+        let is_due_again_soon = job.next_due(due).since(self.ended) <= RECOVERY_WINDOW;
         let may_be_waiting = self.ended <= job.end_of_wait(due);
-        is_due_again_soon || (may_be_waiting && job.now.since(self.ended) < RECOVERY)
+        is_due_again_soon || (may_be_waiting && job.now.since(self.ended) < RECOVERY_WINDOW)
     }
 
     /// Returns the diagnosis of a job that needs a person, with the outage as its cause, unless the job
     /// had lost a run before that.
-    pub(in crate::alert) fn restate(&self, diagnosis: &Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    pub(in crate::alert) fn diagnosis_with_cause(
+        &self,
+        diagnosis: &Diagnosis,
+        facts: Facts<'_>,
+    ) -> Diagnosis {
         let first_open = facts.schedule.map(|state| state.job.first_open_due_time());
         if first_open.is_some_and(|due| due < self.last_seen) && !self.has_stopped_a_run(facts) {
             return diagnosis.clone();
@@ -205,7 +211,7 @@ impl Outage {
         let outage = self.describe(facts.now);
         match self.lost_due_time(facts) {
             Some(due) if diagnosis.kind == DiagnosisKind::NotTried => {
-                let headline = format!("it was due at {}, but {outage}", facts.time(due));
+                let headline = format!("it was due at {}, but {outage}", facts.format_time(due));
                 Rerun::as_before(facts.last_runner()).diagnosis(facts, diagnosis.kind, &headline)
             }
             _ => Diagnosis {
@@ -226,14 +232,14 @@ impl Outage {
     }
 
     pub(in crate::alert) fn describe(&self, now: HostTime) -> String {
-        let from = moment_in_zone(self.noticed, now);
-        let to = moment_in_zone(self.ended, now);
+        let from = format_time_with_zone(self.noticed, now);
+        let to = format_time_with_zone(self.ended, now);
         format!("the store was down from about {from} to {to}")
     }
 }
 
 /// Returns whether a holder has stopped renewing its lease.
-fn is_silent(row: &Holder) -> bool {
+fn has_stopped_renewing(row: &Holder) -> bool {
     match row.state {
         State::Expired => true,
         State::Held => !row.is_running(),

@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::health::{Diagnosis, DiagnosisKind, Facts, FollowUp, NextStep, Symptom};
 use crate::lock::State;
-use crate::output::sentences::missed_times;
+use crate::output::sentences::format_missed_times;
 use crate::records::LedgerEntry;
 use crate::records::journal::Missed;
 use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
-const QUESTION: &str = "find out whether the job's results were lost too";
+const NEXT_STEP: &str = "find out whether the job's results were lost too";
 
 /// The last success of a job that this host has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub(in crate::alert) struct SeenSuccess {
 impl SeenSuccess {
     /// Returns what to remember of a job now. A lost success stays until the recipient knows of the
     /// due times that seem missed because of it, or a person has resolved the job.
-    pub(in crate::alert) fn after(
+    pub(in crate::alert) fn updated(
         before: Option<Self>,
         state: &ScheduleState,
         entry: Option<&LedgerEntry>,
@@ -59,12 +59,12 @@ impl SeenSuccess {
         Some(Self {
             at,
             host: host.to_owned(),
-            last_miss: state.missed().unwrap_or_default().last,
+            last_miss: state.last_gap().unwrap_or_default().last,
             lost_since: None,
         })
     }
 
-    pub(in crate::alert) fn restore(&self) -> Option<Restore<'_>> {
+    pub(in crate::alert) fn detected_restore(&self) -> Option<Restore<'_>> {
         Some(Restore {
             noticed: self.lost_since?,
             success: Some(self),
@@ -93,18 +93,19 @@ impl Restore<'_> {
         let has_new_expired_lease = facts
             .rows
             .iter()
-            .any(|row| row.state == State::Expired && self.is_new(row.grant_time()));
+            .any(|row| row.state == State::Expired && self.is_after_backup(row.grant_time()));
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             // The backup has the lease of a run that was in progress.
             return kind == DiagnosisKind::HostDied && !has_new_expired_lease;
         };
 
-        let failed_run = facts.past.last.as_ref().filter(|run| run.failed());
-        let has_failed_since = self.is_new(job.failed_at())
+        let failed_run = facts.past.last.as_ref().filter(|run| run.is_failure());
+        let has_failed_since = self.is_after_backup(job.failed_at())
             || has_new_expired_lease
-            || failed_run.is_some_and(|run| self.is_new(run.grant_time()));
+            || failed_run.is_some_and(|run| self.is_after_backup(run.grant_time()));
         let lacks_success = kind.policy().symptom != Symptom::Other;
-        let is_settled = job.records.was_ever_settled() && self.is_new(Some(job.since()));
+        let is_done = job.records.has_success_or_resolution()
+            && self.is_after_backup(Some(job.done_or_created_at()));
 
         // A due time during maintenance does not count as a chance to run.
         let unblocked = facts.schedule.and_then(ScheduleState::end_of_maintenance);
@@ -112,12 +113,12 @@ impl Restore<'_> {
 
         lacks_success
             && !has_failed_since
-            && !is_settled
-            && !facts.has_missed_its_chance_after(could_run_from)
+            && !is_done
+            && !facts.has_failed_to_start_since(could_run_from)
     }
 
     /// Returns whether a moment is too late to come from the backup.
-    fn is_new(&self, moment: Option<StoreTime>) -> bool {
+    fn is_after_backup(&self, moment: Option<StoreTime>) -> bool {
         let cutoff = match self.success {
             Some(lost) => lost.at,
             None => self.noticed,
@@ -126,7 +127,7 @@ impl Restore<'_> {
     }
 
     /// Returns whether a slow run would be within its grace, if the store still had the success before it.
-    pub(in crate::alert) fn has_taken_grace_of_stuck_run(&self, facts: Facts<'_>) -> bool {
+    pub(in crate::alert) fn explains_stuck_run(&self, facts: Facts<'_>) -> bool {
         let (Some(run), Some(state)) = (facts.stuck_run(), facts.schedule) else {
             return false;
         };
@@ -143,14 +144,14 @@ impl Restore<'_> {
             let due = state.job.next_due(success.at);
             headline += &format!(
                 "; it was due again at {}, and nobody knows whether it ran",
-                facts.time(due)
+                facts.format_time(due)
             );
         }
 
-        let command = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
+        let command = facts.suggester.command_for_key("resolve", facts.key) + " --reason TEXT";
         let resolve = FollowUp::new("then", "to clear this warning", NextStep::Command(command));
-        Diagnosis::new(kind, &headline, QUESTION)
-            .and(resolve)
+        Diagnosis::new(kind, &headline, NEXT_STEP)
+            .with_follow_up(resolve)
             .warning_if(true)
     }
 
@@ -165,19 +166,19 @@ impl Restore<'_> {
             return None;
         }
 
-        let times = missed_times(gap, facts.now);
+        let times = format_missed_times(gap, facts.now);
         let headline = format!(
             "{}. It is working again, but the store shows no success {times}",
             self.describe(facts)
         );
-        Some(Diagnosis::new(DiagnosisKind::Missed, &headline, QUESTION))
+        Some(Diagnosis::new(DiagnosisKind::Missed, &headline, NEXT_STEP))
     }
 
     fn describe(&self, facts: Facts<'_>) -> String {
         let success = match self.success {
             Some(run) => format!(
                 "the job's success at {} on {}",
-                facts.time(run.at),
+                facts.format_time(run.at),
                 run.host
             ),
             None if facts.schedule.is_none() => "the end of a run".to_owned(),

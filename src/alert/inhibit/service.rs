@@ -17,7 +17,7 @@ pub(in crate::alert) struct SeenService {
 
 impl SeenService {
     /// Returns what to remember of a service now.
-    pub(in crate::alert) fn after(before: Self, service: &Service) -> Self {
+    pub(in crate::alert) fn updated(before: Self, service: &Service) -> Self {
         let confirmed_at = service.confirmed_at();
         let restore_noticed = if confirmed_at < before.confirmed_at {
             Some(service.now)

@@ -8,23 +8,23 @@ use std::time::Duration;
 
 use self::other_schedulers::translate;
 pub(crate) use self::random_times::earliest_times;
-use super::values::up_to_a_year;
+use super::values::parse_up_to_a_year;
 use crate::durations::duration;
 use crate::schedule::Every;
 
 /// Parses a schedule in dblock's own form, or else in that of another scheduler.
-pub(crate) fn every(text: &str) -> Result<Every, String> {
-    own_form(text).or_else(|why| match translate(text.trim()) {
-        Some(translation) => own_form(&translation?),
+pub(crate) fn parse_every(text: &str) -> Result<Every, String> {
+    parse_own_form(text).or_else(|why| match translate(text.trim()) {
+        Some(translation) => parse_own_form(&translation?),
         None => Err(why),
     })
 }
 
-fn own_form(text: &str) -> Result<Every, String> {
+fn parse_own_form(text: &str) -> Result<Every, String> {
     if looks_like_fields(text) {
         text.trim().parse().map(Every::Calendar)
     } else {
-        interval(text).map(Every::Interval)
+        parse_interval(text).map(Every::Interval)
     }
 }
 
@@ -39,19 +39,19 @@ fn is_numeric(word: &str) -> bool {
         .all(|c| c.is_ascii_digit() || "-,/".contains(c))
 }
 
-fn interval(text: &str) -> Result<Duration, String> {
-    let length = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
-    if length < Duration::from_secs(10) {
+fn parse_interval(text: &str) -> Result<Duration, String> {
+    let interval = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
+    if interval < Duration::from_secs(10) {
         return Err("must be at least 10s, or five crontab fields in quotes".to_owned());
     }
 
     // Whoever writes 15 probably means minutes.
     let lacks_unit = text.trim().ends_with(|c: char| c.is_ascii_digit());
-    if lacks_unit && length < Duration::from_secs(60) {
+    if lacks_unit && interval < Duration::from_secs(60) {
         return Err(format!("needs a unit: {0}s or {0}m", text.trim()));
     }
 
-    up_to_a_year(text)
+    parse_up_to_a_year(text)
 }
 
 #[cfg(test)]
@@ -81,7 +81,7 @@ mod tests {
             soon                         | not a duration";
         for line in table.lines() {
             let (text, expected) = line.split_once('|').expect(line);
-            match every(text.trim()) {
+            match parse_every(text.trim()) {
                 Ok(Every::Calendar(calendar)) => assert_eq!(calendar.to_string(), expected.trim()),
                 Ok(Every::Interval(length)) => assert_eq!(format!("{length:?}"), expected.trim()),
                 Err(why) => assert!(why.contains(expected.trim()), "{line}: {why}"),

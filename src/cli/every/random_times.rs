@@ -6,17 +6,17 @@ use std::time::Duration;
 #[derive(Clone, Copy)]
 struct Unit {
     highest: u32,
-    length: Duration,
+    duration: Duration,
 }
 
 const MINUTES: Unit = Unit {
     highest: 59,
-    length: Duration::from_secs(60),
+    duration: Duration::from_secs(60),
 };
 
 const HOURS: Unit = Unit {
     highest: 23,
-    length: Duration::from_secs(3600),
+    duration: Duration::from_secs(3600),
 };
 
 /// The unit of each of the five fields, if the field may be random.
@@ -53,7 +53,7 @@ fn earliest_field(field: &str, unit: Option<Unit>) -> Result<(String, Duration),
         let unit = unit.ok_or("a random day would differ between hosts; choose a fixed day")?;
         let (earliest, width) = earliest_value(part, unit.highest).ok_or("not a random range")?;
         parts.push(earliest);
-        spread = spread.max(unit.length * width);
+        spread = spread.max(unit.duration * width);
     }
     Ok((parts.join(","), spread))
 }

@@ -21,12 +21,12 @@ pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
         return Some(Err(WEEKLY_DIFFERS.to_owned()));
     }
 
-    let fields = match shorthand(&first) {
+    let fields = match expand_shorthand(&first) {
         Some(fields) => {
             words.next();
             Some(fields.to_owned())
         }
-        None => CalendarEvent::read(&mut words)?.fields(),
+        None => CalendarEvent::read(&mut words)?.crontab_fields(),
     };
     let zone = words.next();
     let has_more_words = words.next().is_some();
@@ -41,7 +41,7 @@ pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
     })
 }
 
-fn shorthand(name: &str) -> Option<&'static str> {
+fn expand_shorthand(name: &str) -> Option<&'static str> {
     match name {
         "minutely" => Some("* * * * *"),
         "hourly" => Some("0 * * * *"),
@@ -85,7 +85,7 @@ impl<'a> CalendarEvent<'a> {
     }
 
     /// Returns the five crontab fields, if they can say the same.
-    fn fields(&self) -> Option<String> {
+    fn crontab_fields(&self) -> Option<String> {
         let date = Vec::from_iter(self.date.split('-'));
         let (["*", month, day] | [month, day]) = date[..] else {
             return None;

@@ -18,7 +18,7 @@ impl OutageMark {
     /// The file is named after `store`. If broken settings leave the store unknown, the name comes
     /// from the line's store options instead. Once the settings are fixed, both names have to be
     /// checked.
-    pub(super) fn of(
+    pub(super) fn new(
         recipient: &Recipient,
         store: Option<&dyn Endpoint>,
         sources: &Sources,
@@ -27,9 +27,9 @@ impl OutageMark {
         if let Some(store) = store {
             subjects.push(store.identity());
         }
-        subjects.push(sources.choice_of_store());
+        subjects.push(sources.describe_store_choice());
 
-        Self(StateFile::about(
+        Self(StateFile::new(
             recipient.key.as_str(),
             &recipient.host,
             &subjects,
@@ -37,8 +37,8 @@ impl OutageMark {
     }
 
     /// Returns this alert line's outage mark for a former address of the store.
-    pub(super) fn at(recipient: &Recipient, place: Place) -> Self {
-        Self(StateFile::about(
+    pub(super) fn for_former_address(recipient: &Recipient, place: MemoryOrigin) -> Self {
+        Self(StateFile::new(
             recipient.key.as_str(),
             &place.host,
             &[place.server],
@@ -67,7 +67,7 @@ impl OutageMark {
 
 /// The host and the store address for which a `HostMemory` was saved.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Place {
+pub(super) struct MemoryOrigin {
     host: String,
     server: String,
     database: String,
@@ -78,10 +78,10 @@ pub(super) struct Place {
 struct StoredMemory {
     #[serde(flatten)]
     memory: HostMemory,
-    place: Option<Place>,
+    place: Option<MemoryOrigin>,
 }
 
-fn parse(text: &str) -> Option<StoredMemory> {
+fn parse_memory(text: &str) -> Option<StoredMemory> {
     serde_json::from_str(text).ok()
 }
 
@@ -90,25 +90,25 @@ fn parse(text: &str) -> Option<StoredMemory> {
 pub(super) struct MemoryFile {
     file: StateFile,
     prefix: String,
-    place: Place,
+    place: MemoryOrigin,
 }
 
 impl MemoryFile {
     /// The file is named after the server. If another database on that server already uses the file,
     /// the name includes the database too.
-    pub(super) fn of(recipient: &Recipient, settings: &Settings) -> Self {
+    pub(super) fn new(recipient: &Recipient, settings: &Settings) -> Self {
         let prefix = format!("{}-memory", recipient.key);
-        let place = Place {
+        let place = MemoryOrigin {
             host: recipient.host.clone(),
             server: settings.endpoint.identity(),
             database: settings.database().to_owned(),
         };
 
-        let file_about = |subject| StateFile::about(&prefix, &place.host, &[subject]);
+        let file_about = |subject| StateFile::new(&prefix, &place.host, &[subject]);
         let of_server = file_about(place.server.clone());
         let of_database = file_about(format!("{} {}", place.server, place.database));
 
-        let owner = of_server.read(parse).and_then(|stored| stored.place);
+        let owner = of_server.read(parse_memory).and_then(|stored| stored.place);
         let is_taken = owner.is_some_and(|owner| owner != place);
         let file = if is_taken { of_database } else { of_server };
         Self {
@@ -120,16 +120,16 @@ impl MemoryFile {
 
     pub(super) fn read(&self) -> HostMemory {
         self.file
-            .read(parse)
+            .read(parse_memory)
             .map(|stored| stored.memory)
             .unwrap_or_default()
     }
 
     /// Returns what this host remembers for the same recipient at other addresses.
-    pub(super) fn others(&self) -> Vec<(Place, HostMemory)> {
+    pub(super) fn memories_at_other_addresses(&self) -> Vec<(MemoryOrigin, HostMemory)> {
         let mut others = Vec::new();
         for text in StateFile::read_all(&self.prefix) {
-            if let Some(stored) = parse(&text)
+            if let Some(stored) = parse_memory(&text)
                 && let Some(place) = stored.place
                 && place.host == self.place.host
                 && place != self.place
@@ -160,7 +160,7 @@ mod tests {
         let new = r#"{"last_report":1,"successes":{"a":{"at":6,"host":"web-1"}},"place":{"host":"web-1","server":"mysql at db:3306","database":"ops"}}"#;
         let memory: HostMemory = serde_json::from_str(old).expect("JSON");
         for (text, has_place) in [(old, false), (new, true)] {
-            let stored = parse(text).expect(text);
+            let stored = parse_memory(text).expect(text);
             assert_eq!(
                 (&stored.memory, stored.place.is_some()),
                 (&memory, has_place)

@@ -6,7 +6,7 @@ use anyhow::Error;
 
 use crate::config::{self, Settings};
 use crate::lease::Timeline;
-use crate::lease::hold::{HeldLease, LeasePlan, Occasion};
+use crate::lease::hold::{HeldLease, LeasePlan, ReleaseReason};
 use crate::lease::renewer::Renewer;
 use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::store::{Acquired, End, Limits, Store, retry};
@@ -81,16 +81,16 @@ impl LedgerLock {
     }
 
     /// Renews the lease if that is due.
-    pub(super) fn keep(&mut self) {
+    pub(super) fn renew_if_due(&mut self) {
         self.make_due_calls();
     }
 
     fn make_due_calls(&mut self) {
         for call in self.renewer.due_calls(&mut self.lease, clock::now()) {
             let sent = clock::now();
-            let reply = call.make(&mut *self.store);
+            let reply = call.execute(&mut *self.store);
             self.renewer
-                .answer(&mut self.lease, sent, reply, clock::now());
+                .on_reply(&mut self.lease, sent, reply, clock::now());
         }
     }
 }
@@ -98,7 +98,7 @@ impl LedgerLock {
 impl Drop for LedgerLock {
     fn drop(&mut self) {
         self.lease
-            .begin_release(End::Dropped, Occasion::Voluntary, clock::now());
+            .begin_release(End::Dropped, ReleaseReason::Voluntary, clock::now());
         // There is only one attempt. If it fails, the lease expires.
         self.make_due_calls();
     }

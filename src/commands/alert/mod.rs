@@ -18,7 +18,9 @@ use super::listing::{
     FormerKeys, Purpose, RowFilter, keys_in_use, read_overview_with_output, read_runs,
 };
 use super::session::Session;
-use crate::alert::{Effects, HostMemory, KeyUpdate, Plan, Reading, Report, Round, StoredLedger};
+use crate::alert::{
+    AlertReport, Effects, HostMemory, KeyUpdate, Reading, Round, RoundPlan, StoredLedger,
+};
 use crate::cli::AlertArgs;
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
@@ -31,7 +33,7 @@ use crate::system::clock::{self, Tick};
 use crate::system::moment::{HostTime, StoreTime};
 use crate::views::alert::Message;
 
-const RETRY: Duration = Duration::from_secs(2);
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 /// How long to wait while other hosts notify the same recipient.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -52,8 +54,8 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
     let hidden = config::credential_variables(Some(session.settings()?));
     let recipient = Recipient::new(args, hidden, &session)?;
     let settings = session.settings()?;
-    let outage_mark = OutageMark::of(&recipient, Some(&*settings.endpoint), &sources);
-    let memory_file = MemoryFile::of(&recipient, settings);
+    let outage_mark = OutageMark::new(&recipient, Some(&*settings.endpoint), &sources);
+    let memory_file = MemoryFile::new(&recipient, settings);
 
     let mut round = Round::new(
         recipient.key.clone(),
@@ -61,9 +63,11 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         outage_mark.since(),
     );
     let mut host = Host::new(session, recipient, outage_mark, Some(memory_file));
-    let result = host.play(&mut round, RowFilter::matching(args.r#match.as_deref()));
+    let result = host.run_round(&mut round, RowFilter::matching(args.r#match.as_deref()));
     host.save_memory(&round.memory);
-    Ok(host.finish(result)?.unwrap_or(Status::Unavailable.into()))
+    Ok(host
+        .finish_round(result)?
+        .unwrap_or(Status::Unavailable.into()))
 }
 
 fn report_broken_settings(
@@ -72,7 +76,7 @@ fn report_broken_settings(
     error: &ConfigError,
 ) -> Result<(), Error> {
     let recipient = Recipient::new(args, config::credential_variables(None), &session)?;
-    let outage_mark = OutageMark::of(&recipient, None, &session.sources);
+    let outage_mark = OutageMark::new(&recipient, None, &session.sources);
 
     let mut round = Round::new(
         recipient.key.clone(),
@@ -87,7 +91,7 @@ fn report_broken_settings(
 
     let mut host = Host::new(session, recipient, outage_mark, None);
     let result = round.carry_out(&plan, &mut host);
-    host.finish(result).map(drop)
+    host.finish_round(result).map(drop)
 }
 
 struct Host {
@@ -121,7 +125,7 @@ impl Host {
     }
 
     /// Ends a round. Returns `None` if the recipient's command has failed.
-    fn finish<T>(&self, result: Result<T, Error>) -> Result<Option<T>, Error> {
+    fn finish_round<T>(&self, result: Result<T, Error>) -> Result<Option<T>, Error> {
         if let Err(why) = &result
             && why.is::<Undelivered>()
         {
@@ -133,7 +137,7 @@ impl Host {
         result.map(Some)
     }
 
-    fn play(&mut self, round: &mut Round, mut filter: RowFilter) -> Result<Exit, Error> {
+    fn run_round(&mut self, round: &mut Round, mut filter: RowFilter) -> Result<Exit, Error> {
         loop {
             let result = self.report_changes(round, &mut filter);
             self.unlock();
@@ -143,11 +147,11 @@ impl Host {
                 Err(error) => error.downcast::<StoreError>()?,
             };
 
-            self.follow_other_run(round);
+            self.adopt_other_runs_outage(round);
             let reading = Reading::StoreError(&error, clock::now());
             match round.plan(reading, clock::host_time()) {
-                Plan::Retry => clock::pause(RETRY),
-                Plan::Silence => {
+                RoundPlan::Retry => clock::pause(RETRY_PAUSE),
+                RoundPlan::Silence => {
                     self.session
                         .console
                         .info(&format_args!("the store is still down: {error}"));
@@ -163,7 +167,7 @@ impl Host {
 
     /// Takes over what another run of this line has stored, if that has reported the outage meanwhile.
     /// A run tries for a minute, so the next one may start before it is done.
-    fn follow_other_run(&self, round: &mut Round) {
+    fn adopt_other_runs_outage(&self, round: &mut Round) {
         if !round.has_reported_outage()
             && let Some(since) = self.outage_mark.since()
             && let Some(memory_file) = &self.memory_file
@@ -183,7 +187,7 @@ impl Host {
 
         // Also take the lock if a dead host has left its lease behind. Otherwise `status` would
         // keep showing that lease.
-        if let Plan::Changes(changes) = &mut plan
+        if let RoundPlan::Changes(changes) = &mut plan
             && (round.needs_lock(changes) || !self.session.rows(&ledger_key)?.is_empty())
         {
             let deadline = self.started + TIMEOUT;
@@ -194,16 +198,18 @@ impl Host {
             for key in changes.keys_to_read_again() {
                 schedules.extend(self.session.ask(|store| store.logbooks(Some(key)))?);
             }
-            let is_overtaken = round.is_overtaken(changes, &current, &schedules);
+            let is_overtaken = round.has_other_host_notified(changes, &current, &schedules);
             self.was_overtaken |= is_overtaken;
 
             match lock {
                 Err(holders) => {
-                    let has_notifications = changes.to_send().next().is_some();
-                    return Ok(Some(self.give_up(has_notifications, &holders)));
+                    let has_notifications = changes.updates_to_send().next().is_some();
+                    return Ok(Some(
+                        self.exit_after_lock_timeout(has_notifications, &holders),
+                    ));
                 }
                 Ok(lock) => {
-                    if is_overtaken || !changes.confirm(current) {
+                    if is_overtaken || !changes.adopt_ledger(current) {
                         return Ok(None);
                     }
                     self.lock = Some(lock);
@@ -215,26 +221,31 @@ impl Host {
         Ok(Some(Exit::SUCCESS))
     }
 
-    fn read_and_plan(&mut self, round: &mut Round, filter: &mut RowFilter) -> Result<Plan, Error> {
+    fn read_and_plan(
+        &mut self,
+        round: &mut Round,
+        filter: &mut RowFilter,
+    ) -> Result<RoundPlan, Error> {
         let stored = self.read_ledger()?;
         let (watched_keys, unreported_time) = round.keys_to_read(&stored);
         filter.watched_keys = watched_keys.into_iter().collect();
         filter.former_keys = FormerKeys::FailedWithin(unreported_time);
         filter.purpose = Purpose::Diagnosis;
         let mut overview = read_overview_with_output(&mut self.session, filter)?;
-        if self.follow_moved_store(round, &overview) {
+        if self.inherit_former_memory(round, &overview) {
             // Read again, because what to read depends on the host's memory.
             return self.read_and_plan(round, filter);
         }
 
-        self.read_fresh_ends_again(&mut overview, stored.now)?;
-        if let Some(keys) = round.runs_to_read(&overview)? {
+        self.reread_just_ended_keys(&mut overview, stored.now)?;
+        if let Some(keys) = round.keys_to_read_after_outage(&overview)? {
             read_runs(&mut self.session, &keys, Purpose::Diagnosis, &mut overview)?;
         }
         for (key, query) in stored.histories_to_read(&overview) {
             if let Some(past) = overview.pasts.get_mut(&key) {
-                past.since_scheduled_success =
-                    self.session.optional(|store| store.history(&query))?;
+                past.since_scheduled_success = self
+                    .session
+                    .ask_if_permitted(|store| store.history(&query))?;
             }
         }
 
@@ -256,33 +267,36 @@ impl Host {
     /// and the history are read one after another, so such an end may be in only one of them.
     ///
     /// A key is read twice at most. Otherwise a job that fails again and again could go unreported.
-    fn read_fresh_ends_again(
+    fn reread_just_ended_keys(
         &mut self,
         overview: &mut Overview,
         began: StoreTime,
     ) -> Result<(), Error> {
         let keys = overview.troubled_keys_with_end_since(began - LONGEST_COMMIT);
         if !keys.is_empty() {
-            let mut filter = RowFilter::of_keys(keys.clone());
+            let mut filter = RowFilter::for_keys(keys.clone());
             filter.purpose = Purpose::Diagnosis;
             let newer = read_overview_with_output(&mut self.session, &filter)?;
-            overview.update(&keys, newer);
+            overview.replace_keys(&keys, newer);
         }
         Ok(())
     }
 
     /// Inherits the `HostMemory` saved for the store's former address. Returns whether one was
     /// found.
-    fn follow_moved_store(&self, round: &mut Round, overview: &Overview) -> bool {
+    fn inherit_former_memory(&self, round: &mut Round, overview: &Overview) -> bool {
         let read_others = || match &self.memory_file {
-            Some(file) => file.others(),
+            Some(file) => file.memories_at_other_addresses(),
             None => Vec::new(),
         };
-        let Some((place, memory)) = round.memory.predecessor(overview, read_others) else {
+        let Some((place, memory)) = round.memory.find_predecessor(overview, read_others) else {
             return false;
         };
 
-        round.inherit(memory, OutageMark::at(&self.recipient, place).since());
+        round.inherit_memory(
+            memory,
+            OutageMark::for_former_address(&self.recipient, place).since(),
+        );
         true
     }
 
@@ -295,13 +309,13 @@ impl Host {
 
         let (copies, times): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
         let now = times.last().copied().unwrap_or_default();
-        Ok(StoredLedger::of(&copies, now))
+        Ok(StoredLedger::from_copies(&copies, now))
     }
 
     /// Returns the exit status after the wait for the lock has timed out. Watchdogs rely on this status.
-    fn give_up(&self, has_notifications: bool, holders: &[Holder]) -> Exit {
+    fn exit_after_lock_timeout(&self, has_notifications: bool, holders: &[Holder]) -> Exit {
         let console = self.session.console;
-        let why = output::held_by(&self.recipient.key, holders);
+        let why = output::explain_busy(&self.recipient.key, holders);
         if !has_notifications || self.was_overtaken {
             console.info(&format_args!("another host is sending the alerts: {why}"));
             return Exit::SUCCESS;
@@ -320,9 +334,9 @@ impl Host {
 }
 
 /// Renews the ledger's lock, if this host holds it and a renewal is due.
-fn keep_lock(lock: &mut Option<LedgerLock>) {
+fn renew_lock_if_due(lock: &mut Option<LedgerLock>) {
     if let Some(lock) = lock {
-        lock.keep();
+        lock.renew_if_due();
     }
 }
 
@@ -331,18 +345,19 @@ impl Effects for Host {
         self.recipient.batches(updates, reserved)
     }
 
-    fn deliver(&mut self, report: &Report<'_>) -> Result<(), Error> {
-        keep_lock(&mut self.lock);
-        let Some(message) = Message::of(&self.recipient.host, report, clock::host_time()) else {
+    fn deliver(&mut self, report: &AlertReport<'_>) -> Result<(), Error> {
+        renew_lock_if_due(&mut self.lock);
+        let Some(message) = Message::from_report(&self.recipient.host, report, clock::host_time())
+        else {
             self.session.console.info(&"nothing has changed");
             return Ok(());
         };
         self.recipient
-            .deliver(&message, || keep_lock(&mut self.lock))
+            .deliver(&message, || renew_lock_if_due(&mut self.lock))
     }
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
-        keep_lock(&mut self.lock);
+        renew_lock_if_due(&mut self.lock);
         self.session.ask(|store| store.amend(key, rule))
     }
 
@@ -352,7 +367,7 @@ impl Effects for Host {
         slots: &[u16],
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<(), Error> {
-        keep_lock(&mut self.lock);
+        renew_lock_if_due(&mut self.lock);
         self.session
             .ask(|store| store.amend_slots(key, slots, rule))
     }

@@ -13,7 +13,7 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use crate::alert::KeyUpdate;
 use crate::cli::AlertArgs;
 use crate::commands::daily_mail::{self, DailyMail};
-use crate::commands::destination::screen;
+use crate::commands::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::config;
 use crate::job::hook::{HookError, RunningHook};
@@ -21,10 +21,10 @@ use crate::lock::Key;
 use crate::output::{self, Console};
 use crate::records::Ledger;
 use crate::system::clock;
-use crate::views::alert::{Message, batches};
+use crate::views::alert::{Message, split_into_batches};
 
 /// How long `--command` may take.
-const LIMIT: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The message has not arrived, so it is not recorded as sent.
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +60,7 @@ impl Recipient {
             (Some(name), _) => ("name", name.into()),
             (None, Some(command)) => ("command", command.clone()),
             // A terminal is a separate recipient, so that a manual test does not consume cron's alerts.
-            (None, None) if screen().is_some() => ("terminal", who.user.into()),
+            (None, None) if stdout_screen().is_some() => ("terminal", who.user.into()),
             (None, None) => ("mail", config::mail_to().unwrap_or(who.user.into())),
         };
         let pattern = args.r#match.as_deref().unwrap_or("*");
@@ -69,7 +69,7 @@ impl Recipient {
 
         let mail = args.command.as_ref().and_then(|command| {
             let subject = format!("{} {pattern} {}", name.display(), command.display());
-            DailyMail::of_line("dblock-undelivered", &subject, session)
+            DailyMail::for_unscheduled_command("dblock-undelivered", &subject, session)
         });
 
         Ok(Self {
@@ -90,7 +90,7 @@ impl Recipient {
         reserved: usize,
     ) -> Vec<&'a [KeyUpdate]> {
         match self.command {
-            Some(_) => batches(updates, reserved, clock::host_time()),
+            Some(_) => split_into_batches(updates, reserved, clock::host_time()),
             // Cron makes one mail of all that is printed.
             None => vec![updates],
         }
@@ -98,7 +98,7 @@ impl Recipient {
 
     /// Returns whether this is a person who has typed the command.
     pub(super) fn is_terminal(&self) -> bool {
-        self.command.is_none() && screen().is_some()
+        self.command.is_none() && stdout_screen().is_some()
     }
 
     /// Delivers a message. Calls `meanwhile` periodically while `--command` runs.
@@ -108,20 +108,21 @@ impl Recipient {
         meanwhile: impl FnMut(),
     ) -> Result<(), Error> {
         let Some(command) = &self.command else {
-            return Ok(output::deliver(message.text_for(screen()))?);
+            return Ok(output::print_or_fail(message.text_for(stdout_screen()))?);
         };
 
-        self.run(command, message, meanwhile).map_err(|why| {
-            let subject = message.subject.trim_start_matches("dblock: ").to_owned();
-            Undelivered { why, subject }
-        })?;
+        self.run_command(command, message, meanwhile)
+            .map_err(|why| {
+                let subject = message.subject.trim_start_matches("dblock: ").to_owned();
+                Undelivered { why, subject }
+            })?;
         self.has_delivered = true;
         Ok(())
     }
 
     /// Reports a failed delivery, unless cron has already mailed that today.
     pub(super) fn report_failure(&self, why: &Error, console: Console) {
-        daily_mail::warn(self.mail.as_ref(), console, why);
+        daily_mail::warn_once_a_day(self.mail.as_ref(), console, why);
     }
 
     /// Resets the daily mail limit after a successful round. A round with no delivery does not count,
@@ -134,7 +135,7 @@ impl Recipient {
         }
     }
 
-    fn run(
+    fn run_command(
         &self,
         command: &OsStr,
         message: &Message,
@@ -144,14 +145,14 @@ impl Recipient {
         crate::system::simulated::answer!(|host| {
             let failure = HookError::Failed(crate::system::processes::Ended::Exited(1));
             let delivered = host.delivered.as_mut().ok_or(failure)?;
-            delivered.push(output::json(message).map_err(io::Error::from)?);
+            delivered.push(output::pretty_json(message).map_err(io::Error::from)?);
             Ok(())
         });
 
         // Use files, because environment variables have a size limit and a pipe needs a reader.
-        let text = in_memory(&message.text, MFdFlags::MFD_CLOEXEC)?;
-        let json = output::json(message).map_err(io::Error::from)?;
-        let json = in_memory(&json, MFdFlags::empty())?;
+        let text = memory_file_with(&message.text, MFdFlags::MFD_CLOEXEC)?;
+        let json = output::pretty_json(message).map_err(io::Error::from)?;
+        let json = memory_file_with(&json, MFdFlags::empty())?;
         let variables = [
             ("DBLOCK_SUBJECT", message.subject.clone()),
             ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
@@ -162,9 +163,9 @@ impl Recipient {
         let was_mailed = self
             .mail
             .as_ref()
-            .is_some_and(|mail| mail.is_sent(clock::host_time(), Duration::ZERO));
+            .is_some_and(|mail| mail.was_sent_today(clock::host_time(), Duration::ZERO));
         let held_output = if was_mailed {
-            Some(in_memory("", MFdFlags::MFD_CLOEXEC)?)
+            Some(memory_file_with("", MFdFlags::MFD_CLOEXEC)?)
         } else {
             None
         };
@@ -172,7 +173,7 @@ impl Recipient {
         let hook = RunningHook::start_with(
             text.into(),
             held_output.as_ref(),
-            LIMIT,
+            COMMAND_TIMEOUT,
             command,
             self.hidden,
             &variables,
@@ -184,13 +185,13 @@ impl Recipient {
             file.rewind()
                 .and_then(|()| file.read_to_end(&mut printed))
                 .ok();
-            output::explain(&String::from_utf8_lossy(&printed));
+            output::print_to_stderr(&String::from_utf8_lossy(&printed));
         }
         Ok(())
     }
 }
 
-fn in_memory(text: &str, flags: MFdFlags) -> io::Result<File> {
+fn memory_file_with(text: &str, flags: MFdFlags) -> io::Result<File> {
     let mut file = File::from(memfd_create(c"dblock-alert", flags)?);
     file.write_all(text.as_bytes())?;
     file.rewind()?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Error};
 
 use super::listing::{
-    FormerKeys, RowFilter, did_you_mean, each_row, is_unknown, read_overview, similar,
+    FormerKeys, RowFilter, did_you_mean, find_similar_key, for_each_row, is_unknown, read_overview,
 };
 use super::operator_entries;
 use super::session::{Session, required_key};
@@ -17,8 +17,8 @@ use crate::config;
 use crate::crontab;
 use crate::exit::{Exit, Status};
 use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
-use crate::output::text::some_of;
-use crate::output::{self, Console, on_key};
+use crate::output::text::list_first_names;
+use crate::output::{self, Console, command_for_key};
 use crate::records::Ledger;
 use crate::schedule;
 use crate::store::StoreError;
@@ -37,13 +37,13 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
 
     // The block is already in place, so an error in building the message must not fail the command.
     let hint = unknown_key_hint(&mut session, key).unwrap_or_default();
-    let unblock = format!("'{}'", on_key("unblock", key));
-    let until = args.length.map_or(unblock, output::after);
-    let others = holders_and_waiters(&mut session, key);
+    let unblock = format!("'{}'", command_for_key("unblock", key));
+    let until = args.length.map_or(unblock, output::format_time_from_now);
+    let others = describe_holders_and_waiters(&mut session, key);
     console.notice(&format_args!(
         "\"{key}\" is blocked until {until}{others}{hint}"
     ));
-    put_off::report(&mut session, &[key], args.length);
+    put_off::report_delayed_runs(&mut session, &[key], args.length);
 
     let Some(limit) = wait else {
         return Ok(Exit::SUCCESS);
@@ -106,7 +106,7 @@ pub(super) fn unblock(
         return Ok(Status::NotHeld.into());
     }
 
-    let others = holders_and_waiters(&mut session, key);
+    let others = describe_holders_and_waiters(&mut session, key);
     console.notice(&format_args!("\"{key}\" is no longer blocked{others}"));
     Ok(Exit::SUCCESS)
 }
@@ -144,21 +144,21 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     }
 
     let until = match args.length {
-        Some(length) => output::after(length),
+        Some(duration) => output::format_time_from_now(duration),
         None => "they are unblocked".to_owned(),
     };
     let mut running = Vec::new();
     // A job may have started while the blocks were being placed.
-    let listed = each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
+    let listed = for_each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
         if row.state.is_live() && keys.contains(&row.grant.key) {
             running.push(row.grant.key);
         }
     });
     running.dedup();
 
-    report(console, &format!("blocked until {until}"), &blocked);
-    report(console, "already blocked for longer, and left alone", &kept);
-    report(
+    print_keys_in_state(console, &format!("blocked until {until}"), &blocked);
+    print_keys_in_state(console, "already blocked for longer, and left alone", &kept);
+    print_keys_in_state(
         console,
         "still held (a block doesn't stop running jobs)",
         &running,
@@ -168,7 +168,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
             "cannot tell which of these keys are still held: {error}"
         ));
     }
-    put_off::report(&mut session, &blocked, args.length);
+    put_off::report_delayed_runs(&mut session, &blocked, args.length);
 
     match options.wait {
         Some(limit) => wait::until_free(&mut session, &Vec::from_iter(keys), limit),
@@ -177,16 +177,16 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
 }
 
 /// Returns whether a key's rows include a block that has no end, or that outlasts `length`.
-fn has_longer_block(rows: &[Holder], length: Option<Duration>) -> bool {
+fn has_longer_block(rows: &[Holder], duration: Option<Duration>) -> bool {
     rows.iter()
         .filter(|row| row.kind == Kind::Block)
-        .any(|block| block.has_no_end() || length.is_some_and(|length| block.remaining > length))
+        .any(|block| block.has_no_end() || duration.is_some_and(|length| block.remaining > length))
 }
 
 fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
     let console = session.console;
     let mut blocked = Vec::new();
-    each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
+    for_each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
         if row.state == State::Blocked {
             blocked.push(row.grant.key);
         }
@@ -200,20 +200,20 @@ fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
         unblock_key(&mut session, key)
             .with_context(|| format!("only {done} of {} keys are unblocked", blocked.len()))?;
     }
-    report(console, "no longer blocked", &blocked);
+    print_keys_in_state(console, "no longer blocked", &blocked);
     Ok(Exit::SUCCESS)
 }
 
 fn block_key(
     session: &mut Session,
     key: &Key,
-    length: Option<Duration>,
+    duration: Option<Duration>,
     claimant: &Claimant,
 ) -> Result<(), Error> {
-    session.write(|store, _| store.block(key, length, claimant))?;
+    session.write(|store, _| store.block(key, duration, claimant))?;
 
-    let what = match length {
-        Some(length) => format!("blocked for {}", output::rough(length)),
+    let what = match duration {
+        Some(duration) => format!("blocked for {}", output::format_duration(duration)),
         None => "blocked".to_owned(),
     };
     record_change(session, key, claimant, &what);
@@ -240,13 +240,13 @@ fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
 }
 
 /// Prints a line with the keys that are in some state, if there are any.
-fn report(console: Console, state: &str, keys: &[impl ToString]) {
+fn print_keys_in_state(console: Console, state: &str, keys: &[impl ToString]) {
     let count = match keys.len() {
         0 => return,
         1 => "1 key is".to_owned(),
         count => format!("{count} keys are"),
     };
-    console.notice(&format_args!("{count} {state}: {}", some_of(keys)));
+    console.notice(&format_args!("{count} {state}: {}", list_first_names(keys)));
 }
 
 /// Points out a key that no job is known to use, which may be misspelled.
@@ -259,7 +259,7 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
     if key.as_str().contains(['*', '?']) {
         text += ", and a pattern needs --match";
     }
-    if let Some(other) = similar(session, key)? {
+    if let Some(other) = find_similar_key(session, key)? {
         text += &format!("; did you mean {other}?");
     }
     Ok(text)
@@ -267,11 +267,11 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
 
 /// Describes a key's holders, which a block does not stop, and its waiters. Read errors are
 /// ignored, because the command itself has succeeded.
-fn holders_and_waiters(session: &mut Session, key: &Key) -> String {
+fn describe_holders_and_waiters(session: &mut Session, key: &Key) -> String {
     let mut holders = session.rows(key).unwrap_or_default();
     holders.retain(|row| row.state.is_live());
     let waiters = session
-        .optional(|store| store.waiters(Some(key)))
+        .ask_if_permitted(|store| store.waiters(Some(key)))
         .unwrap_or_default();
 
     let mut text = match &holders[..] {

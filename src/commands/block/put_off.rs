@@ -4,15 +4,19 @@ use std::time::Duration;
 
 use crate::commands::session::Session;
 use crate::lock::{Holder, Key};
-use crate::output::text::{moment_in_zone, some_of};
-use crate::output::{Suggester, duration_word, on_key};
+use crate::output::text::{format_time_with_zone, list_first_names};
+use crate::output::{Suggester, command_for_key, format_duration_option};
 use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
 /// Prints a line about the runs that the block delays but does not prevent. `keys` must be sorted.
 /// This is only a hint, so errors are ignored.
-pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Duration>) {
-    let Some(length) = length else { return };
+pub(super) fn report_delayed_runs(
+    session: &mut Session,
+    keys: &[&Key],
+    duration: Option<Duration>,
+) {
+    let Some(duration) = duration else { return };
     let only_key = if let [key] = keys { Some(*key) } else { None };
     let schedules = session
         .ask(|store| store.logbooks(only_key))
@@ -31,7 +35,7 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
             && session
                 .rows(&key)
                 .is_ok_and(|rows| rows.iter().any(Holder::is_running));
-        if let Some(due) = state.put_off_until(state.job.now + length, is_running) {
+        if let Some(due) = state.due_time_delayed_by_block(state.job.now + duration, is_running) {
             put_off.push((due, state));
         }
     }
@@ -42,9 +46,9 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
         [(due, state)] if only_key.is_some() => format!(
             "the run due at {} is only postponed: a waiting host will start it when the block \
              ends; to drop it, block with --for {}, or run '{} --reason TEXT' once it is due",
-            moment_in_zone(*due, state.job.now),
-            duration_word(length_that_drops(*due, state)),
-            on_key("resolve", state.job.key())
+            format_time_with_zone(*due, state.job.now),
+            format_duration_option(block_duration_to_drop_run(*due, state)),
+            command_for_key("resolve", state.job.key())
         ),
         runs => {
             let names: Vec<_> = runs
@@ -54,7 +58,7 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
             format!(
                 "these runs are only postponed, and waiting hosts will start them when the block \
                  ends: {}; to drop one, run '{}' once it is due",
-                some_of(&names),
+                list_first_names(&names),
                 Suggester::current().command("resolve KEY --reason TEXT")
             )
         }
@@ -63,13 +67,13 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
 }
 
 fn name_of_run(due: StoreTime, state: &ScheduleState) -> String {
-    let time = moment_in_zone(due, state.job.now);
+    let time = format_time_with_zone(due, state.job.now);
     format!("{} of {time}", state.job.key())
 }
 
 /// Returns a round value for `--for` that drops the run for `due`: the block ends after the hosts
 /// have given up waiting, and before the next due time.
-fn length_that_drops(due: StoreTime, state: &ScheduleState) -> Duration {
+fn block_duration_to_drop_run(due: StoreTime, state: &ScheduleState) -> Duration {
     let end_of_wait = state.job.end_of_wait(due);
     let margin = end_of_wait.since(due).as_secs() / 4;
     let unit = [3600, 60]

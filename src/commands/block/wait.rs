@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use crate::commands::listing::{RowFilter, each_row};
+use crate::commands::listing::{RowFilter, for_each_row};
 use crate::commands::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
@@ -27,7 +27,7 @@ pub(super) fn until_free(
     let outers = config::outer_leases().unwrap_or_default();
     let is_own = |row: &Holder| outers.iter().any(|outer| outer.owner == row.grant.owner);
     let filter = match keys {
-        [key] => RowFilter::of_keys(vec![(*key).clone()]),
+        [key] => RowFilter::for_keys(vec![(*key).clone()]),
         _ => RowFilter::default(),
     };
 
@@ -35,7 +35,7 @@ pub(super) fn until_free(
     loop {
         let mut holders = Vec::new();
         let mut blocks = 0;
-        each_row(session, &filter, |row| {
+        for_each_row(session, &filter, |row| {
             if keys.binary_search(&&row.grant.key).is_err() {
                 return;
             }
@@ -53,13 +53,13 @@ pub(super) fn until_free(
 
         let obstacles = holders
             .chunk_by(|a, b| a.grant.key == b.grant.key)
-            .map(|rows| output::held_by(&rows[0].grant.key, rows));
+            .map(|rows| output::explain_busy(&rows[0].grant.key, rows));
         if !is_blocked || clock::now() >= give_up {
             for obstacle in obstacles {
                 console.warn(&obstacle);
             }
             if is_blocked {
-                let waited = output::rough(limit);
+                let waited = output::format_duration(limit);
                 console.warn(&format!(
                     "gave up waiting after {waited}; the block stays in place"
                 ));
@@ -72,7 +72,7 @@ pub(super) fn until_free(
         if must_announce_wait {
             must_announce_wait = false;
             for obstacle in obstacles {
-                console.waiting(&sentences::waiting(&obstacle, None));
+                console.report_waiting(&sentences::with_queue_position(&obstacle, None));
             }
         }
         clock::pause(POLL.min(give_up - clock::now()));

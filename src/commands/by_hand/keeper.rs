@@ -27,21 +27,21 @@ use crate::commands::claim::Claim;
 use crate::config::{self, ConfigError, Settings};
 use crate::lease::Timeline;
 use crate::lease::acquire::Granted;
-use crate::lease::events::Connect;
+use crate::lease::events::ConnectMode;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Grant, Key, Owner, Token};
 use crate::output::Console;
 use crate::system::clock::{self, Tick};
 use crate::system::fork::{self, Channel};
 use crate::system::notice::{NoticeListener, notify};
-use crate::system::watched::Watched;
+use crate::system::watched::WatchedProcess;
 use crate::system::{shell, signals};
 
 /// The handle that `acquire` has on its keeper.
 pub(super) struct Keeper {
     pid: Pid,
     channel: Channel,
-    process: Arc<Watched>,
+    process: Arc<WatchedProcess>,
 }
 
 /// The only message sent to the keeper, which answers with `Result<(), String>`.
@@ -56,8 +56,8 @@ struct Handover {
 }
 
 /// Finds the process of `--while-pid`.
-pub(super) fn watch(pid: i32) -> Result<Watched, ConfigError> {
-    let why = match Watched::find(Pid::from_raw(pid)) {
+pub(super) fn find_watched_process(pid: i32) -> Result<WatchedProcess, ConfigError> {
+    let why = match WatchedProcess::find(Pid::from_raw(pid)) {
         Ok(own) if own.pid() == getpid() => {
             "that is dblock itself, which exits at once; pass the pid of the script that needs the lock"
         }
@@ -86,7 +86,7 @@ impl Keeper {
     /// Starts the keeper, and sets the pid and command of `claimant` to those of the watched
     /// process. Call this before any thread is started.
     pub(super) fn fork(
-        process: Watched,
+        process: WatchedProcess,
         claim: &Claim,
         claimant: &mut Claimant,
         args: &AcquireOptions,
@@ -138,7 +138,7 @@ impl Keeper {
     }
 
     /// Returns a message if the process has ended.
-    pub(super) fn process_ended(&self) -> Option<String> {
+    pub(super) fn process_end_message(&self) -> Option<String> {
         if !self.process.has_ended() {
             return None;
         }
@@ -185,10 +185,10 @@ fn spawn(plan: KeeperPlan<'_>, claim: &Claim, settings: &Settings) -> io::Result
 
     let (near, far) = Channel::pair()?;
     let started = fork::spawn(c"lock-keeper", near, |mask| {
-        serve(far, mask, plan, claim, settings)
+        keeper_main(far, mask, plan, claim, settings)
     })?;
 
-    signals::heed_alarm()?;
+    signals::enable_alarm_signal()?;
     Ok(started)
 }
 
@@ -199,14 +199,14 @@ fn receive<T: DeserializeOwned>(channel: &Channel, limit: Duration) -> io::Resul
 }
 
 /// The keeper's main function. `mask` is the signal mask of `acquire`.
-fn serve(
+fn keeper_main(
     channel: Channel,
     mask: SigSet,
     plan: KeeperPlan<'_>,
     claim: &Claim,
     settings: &Settings,
 ) -> io::Result<()> {
-    fork::leave_caller()?;
+    fork::detach_from_caller()?;
 
     let lease: Handover = loop {
         match receive(&channel, Duration::from_secs(3600)) {
@@ -238,7 +238,11 @@ fn take_over<'a>(
         token: Token(lease.token),
     };
     let release_notices = NoticeListener::new(&listener_name(&grant.key, &grant.owner))?;
-    let events = claim.open_store(settings, plan.lease.timeline.call_limit(), Connect::AtOnce)?;
+    let events = claim.open_store(
+        settings,
+        plan.lease.timeline.call_timeout(),
+        ConnectMode::AtOnce,
+    )?;
 
     // Unblock the signals now that the handlers absorb them, or a hook would inherit them
     // blocked.

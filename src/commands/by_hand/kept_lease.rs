@@ -10,18 +10,18 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::Events;
 use crate::lease::hold::{HeldLease, LeasePlan, Loss};
-use crate::lease::renewer::{Renewer, Tenure, ending_after};
+use crate::lease::renewer::{HistoryFacts, Renewer, ending_after};
 use crate::lock::{Claimant, End, Grant, Ttl, to_millis};
-use crate::output::{Console, rough};
+use crate::output::{Console, format_duration};
 use crate::system::clock::{self, Tick};
 use crate::system::notice::NoticeListener;
 use crate::system::signals::Sig;
-use crate::system::watched::{POLL, Watched};
+use crate::system::watched::{POLL_INTERVAL, WatchedProcess};
 
 /// What the keeper knows before there is a lease.
 #[derive(Clone, Copy)]
 pub(super) struct KeeperPlan<'a> {
-    pub process: &'a Watched,
+    pub process: &'a WatchedProcess,
     pub lease: LeasePlan,
     pub ttl: Ttl,
     pub claimant: &'a Claimant,
@@ -62,7 +62,7 @@ impl<'a> KeptLease<'a> {
         }
         wake_ups.add(release_notices.as_fd(), readable)?;
 
-        let tenure = Tenure {
+        let tenure = HistoryFacts {
             claimant: plan.claimant.clone(),
             granted_at: sent,
             waited,
@@ -83,9 +83,9 @@ impl<'a> KeptLease<'a> {
 
     /// Keeps the lease until it is over and the hook has ended.
     pub(super) fn run(mut self) -> io::Result<()> {
-        let result = self.keep();
+        let result = self.hold_until_over();
         if result.is_err() && !self.lease.has_begun_release() {
-            self.report_loss(&Loss::Died);
+            self.act_on_loss(&Loss::Died);
         }
 
         if let Some(hook) = self.hook.take()
@@ -93,20 +93,20 @@ impl<'a> KeptLease<'a> {
         {
             self.warn_of_hook(&error);
         }
-        self.events.dismiss_store();
+        self.events.close_store();
         result
     }
 
-    fn keep(&mut self) -> io::Result<()> {
+    fn hold_until_over(&mut self) -> io::Result<()> {
         loop {
             let now = clock::now();
             // Check for a release notice only after the store's answers are read. `release` sends
             // the notice before it removes the row, so a release is never mistaken for a loss.
             if !self.lease.has_begun_release() && self.release_notices.take_notice() {
                 if self.has_reported_loss
-                    && let Some(call) = self.renewer.record_end(&mut self.lease, now)
+                    && let Some(call) = self.renewer.record_end_call(&mut self.lease, now)
                 {
-                    self.events.ask(call);
+                    self.events.send_call(call);
                 }
                 return Ok(());
             }
@@ -114,7 +114,7 @@ impl<'a> KeptLease<'a> {
             self.decide(now);
             self.poll_hook();
             for call in self.renewer.due_calls(&mut self.lease, now) {
-                self.events.ask(call);
+                self.events.send_call(call);
             }
 
             if self.lease.is_over() {
@@ -134,7 +134,7 @@ impl<'a> KeptLease<'a> {
             // Only the process's parent gets its exit status, so the keeper cannot record a success.
             self.lease.release(End::Finished { succeeded: false }, now);
         } else if let Some(loss) = self.lease.check_for_loss(now).cloned() {
-            self.report_loss(&loss);
+            self.act_on_loss(&loss);
             // Keep the row until the lease may be taken over, to exclude others while the process
             // stops.
             if self.lease.may_be_taken(now) {
@@ -148,7 +148,7 @@ impl<'a> KeptLease<'a> {
         let must_poll = self.hook.is_some() || self.plan.process.descriptor().is_none();
         let deadlines = [
             self.lease.wake_at(),
-            must_poll.then(|| now + POLL),
+            must_poll.then(|| now + POLL_INTERVAL),
             is_held.then(|| self.lease.expires_at()),
         ];
         let until = deadlines.into_iter().flatten().min();
@@ -158,13 +158,13 @@ impl<'a> KeptLease<'a> {
         let answers = self.events.await_answers(until, wake_ups)?;
         for answer in answers {
             self.renewer
-                .answer(&mut self.lease, answer.sent, answer.reply, clock::now());
+                .on_reply(&mut self.lease, answer.sent, answer.reply, clock::now());
         }
         Ok(())
     }
 
     /// Signals the process or starts the hook, once.
-    fn report_loss(&mut self, loss: &Loss) {
+    fn act_on_loss(&mut self, loss: &Loss) {
         if self.has_reported_loss {
             return;
         }
@@ -233,7 +233,7 @@ impl<'a> KeptLease<'a> {
             && !self.has_reported_loss
         {
             let key = &self.renewer.grant().key;
-            let left = rough(self.lease.expires_at() - now);
+            let left = format_duration(self.lease.expires_at() - now);
             self.plan.console.warn(&format_args!(
                 "warning: \"{key}\" could not be released and expires in {left}: {why}"
             ));

@@ -16,10 +16,10 @@ use crate::cli::{AcquireOptions, ReleaseArgs, RenewArgs};
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::acquire::Granted;
-use crate::lease::events::{Connect, Events};
-use crate::lease::unused::give_back_unused;
+use crate::lease::events::{ConnectMode, Events};
+use crate::lease::unused::release_unused;
 use crate::lock::{Entry, Grant, Holder, Key, Kind, Owner, State, Ttl, to_millis};
-use crate::output::{self, Console, rough};
+use crate::output::{self, Console, format_duration};
 use crate::store::{End, Released, Renewed, Revive};
 use crate::system::clock::{self, Tick};
 use crate::views::AcquiredReport;
@@ -32,7 +32,10 @@ const FINISHED: End = End::Finished { succeeded: true };
 pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exit, Error> {
     let console = session.console;
     let mut claim = Claim::new(&args.lock, Kind::Acquire).shared_if(args.shared);
-    let process = args.while_pid.map(keeper::watch).transpose()?;
+    let process = args
+        .while_pid
+        .map(keeper::find_watched_process)
+        .transpose()?;
     let settings = session.settings()?;
     let mut claimant = config::claimant(&[], claim.note.clone());
 
@@ -44,7 +47,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         return Ok(refused.print(console));
     }
 
-    let mut events = claim.open_store(settings, settings.connect_timeout, Connect::AtOnce)?;
+    let mut events = claim.open_store(settings, settings.connect_timeout, ConnectMode::AtOnce)?;
     if let Some(keeper) = &keeper {
         // The keeper acts on a revocation, so `force-release` has to wait, as it does for a job.
         claim.kind = Kind::Run;
@@ -54,16 +57,16 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     let key = &claim.key;
     let started = clock::now();
     let obtained = claim.acquire_with_progress(claimant, None, settings, &mut events, console)?;
-    let process_ended = keeper.as_ref().and_then(Keeper::process_ended);
+    let process_ended = keeper.as_ref().and_then(Keeper::process_end_message);
     let granted = match (obtained.answer, &process_ended) {
         (Ok(granted), _) => granted,
         (Err(_), Some(why)) => {
             console.warn(&format_args!("{why}; no longer waiting for \"{key}\""));
             return Ok(Status::Usage.into());
         }
-        (Err(refusal), None) => return Ok(Refused::of(refusal, &claim).print(console)),
+        (Err(refusal), None) => return Ok(Refused::from_refusal(refusal, &claim).print(console)),
     };
-    events.forget(key, granted.former.clone());
+    events.remove_stray_rows(key, granted.former.clone());
 
     let lease = NewLease {
         granted,
@@ -75,7 +78,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         None => lease.deliver(keeper.as_ref(), args),
     };
     let Err((status, why)) = delivered else {
-        events.dismiss_store();
+        events.close_store();
         let token = lease.granted.grant.token;
         console.info(&format!("\"{key}\" granted with token {token}"));
         return Ok(Exit::SUCCESS);
@@ -84,9 +87,9 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     if let Some(keeper) = keeper {
         keeper.kill();
     }
-    let fate = lease.give_back(&mut events, settings.connect_timeout);
+    let fate = lease.try_release(&mut events, settings.connect_timeout);
     console.warn(&format_args!("{why}; \"{key}\" {fate}"));
-    events.dismiss_store();
+    events.close_store();
     Ok(status.into())
 }
 
@@ -132,14 +135,14 @@ impl NewLease {
     }
 
     /// Tries for up to `limit` to release the lease. Returns what has become of it, for a message.
-    fn give_back(&self, events: &mut Events, limit: Duration) -> String {
+    fn try_release(&self, events: &mut Events, limit: Duration) -> String {
         let grant = &self.granted.grant;
-        let is_released = give_back_unused(grant, events, limit);
+        let is_released = release_unused(grant, events, limit);
         if is_released {
             return "was released".to_owned();
         }
 
-        let left = rough(self.time_left());
+        let left = format_duration(self.time_left());
         format!(
             "could not be released and expires in {left}, owner {}",
             grant.owner
@@ -149,7 +152,7 @@ impl NewLease {
 
 fn print_owner(args: &AcquireOptions, grant: &Grant, left: Duration) -> Result<(), Error> {
     let text = if args.json {
-        output::json(&AcquiredReport {
+        output::pretty_json(&AcquiredReport {
             key: &grant.key,
             slot: grant.slot,
             owner: &grant.owner,
@@ -160,16 +163,16 @@ fn print_owner(args: &AcquireOptions, grant: &Grant, left: Duration) -> Result<(
     } else {
         format!("{}\n", grant.owner)
     };
-    Ok(output::deliver(&text)?)
+    Ok(output::print_or_fail(&text)?)
 }
 
 pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Error> {
     let console = session.console;
     let key = args.lease.key.get().context("a key is required")?;
     let owner = &args.lease.owner;
-    let held = match find(&mut session, key, owner)? {
+    let held = match find_held_row(&mut session, key, owner)? {
         Ok(held) => held,
-        Err(why) => return Ok(not_held(console, &why)),
+        Err(why) => return Ok(report_not_held(console, &why)),
     };
 
     // A row that another version wrote may have any TTL.
@@ -184,9 +187,9 @@ pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Erro
             return Ok(Exit::SUCCESS);
         }
         Renewed::Revoked(revocation) => format!("\"{key}\" was {revocation}"),
-        Renewed::Lost(rows) => why_not(key, owner, rows),
+        Renewed::Lost(rows) => why_not_held(key, owner, rows),
     };
-    Ok(not_held(console, &why))
+    Ok(report_not_held(console, &why))
 }
 
 pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, Error> {
@@ -197,18 +200,21 @@ pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, 
 
     let mut rows = session.rows(key)?;
     if let Some(row) = rows.iter().find(|row| row.grant.owner == *owner) {
-        match session.give_back(&row.grant, FINISHED, Entry::given_back(row).as_ref())? {
+        match session.release_lease(&row.grant, FINISHED, Entry::given_back(row).as_ref())? {
             // The caller must learn that its work was not protected to the end.
             Released::Released if row.state == State::Expired => {}
             Released::Released => return Ok(Exit::SUCCESS),
             Released::NotHeld => rows = session.rows(key)?,
         }
     }
-    Ok(not_held(session.console, &why_not(key, owner, rows)))
+    Ok(report_not_held(
+        session.console,
+        &why_not_held(key, owner, rows),
+    ))
 }
 
 /// Returns the row of a held lease, or the reason why it is not held.
-pub(super) fn find(
+pub(super) fn find_held_row(
     session: &mut Session,
     key: &Key,
     owner: &Owner,
@@ -219,11 +225,11 @@ pub(super) fn find(
         .find(|row| row.grant.owner == *owner && row.state == State::Held);
     Ok(match own {
         Some(row) => Ok(row.clone()),
-        None => Err(why_not(key, owner, rows)),
+        None => Err(why_not_held(key, owner, rows)),
     })
 }
 
-fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
+fn why_not_held(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
     if let Some(own) = rows.iter().find(|row| row.grant.owner == *owner) {
         return match &own.revocation {
             Some(revocation) => format!("\"{key}\" was {revocation}"),
@@ -235,14 +241,14 @@ fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
     let state = if rows.is_empty() {
         format!("\"{key}\" is free")
     } else {
-        output::held_by(key, &rows)
+        output::explain_busy(key, &rows)
     };
     format!(
         "not held by that owner, whose lease has expired or was released, or is on another key: {state}"
     )
 }
 
-pub(super) fn not_held(console: Console, why: &str) -> Exit {
+pub(super) fn report_not_held(console: Console, why: &str) -> Exit {
     console.warn(&why);
     Status::NotHeld.into()
 }

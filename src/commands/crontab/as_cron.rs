@@ -58,7 +58,7 @@ impl From<ChildError> for Error {
 
 /// Runs `task` with the session that the line's dblock would have, and returns the result. Call
 /// this before any thread is started.
-pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
+pub(super) fn run_as_cron<T: Serialize + DeserializeOwned>(
     launch: &Launch<'_>,
     account: &Account,
     console: Console,
@@ -68,7 +68,7 @@ pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
     let (child, mut reader) = fork::spawn(c"dblock", reader, move |mask| {
         mask.thread_set_mask()?;
         let result = imitate_cron(launch, account).and_then(|()| {
-            let mut session = Session::with(None, Sources::new(&launch.store));
+            let mut session = Session::from_store_args(None, Sources::new(&launch.store));
             session.console = console;
             task(&mut session)
         });

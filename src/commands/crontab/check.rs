@@ -18,15 +18,15 @@ pub(super) fn check(
     let mut problems = Vec::new();
     let mut warnings = Vec::new();
     let mut advice = Vec::new();
-    match input.table(args, &machine) {
+    match input.parse_table(args, &machine) {
         Ok(table) => {
-            problems = crontab::check(&table, &machine);
+            problems = crontab::find_mistakes(&table, &machine);
             warnings = crontab::review(&table, &machine);
             if args.strict {
                 problems.append(&mut warnings);
             }
             advice.extend(
-                crontab::advice(&table, &machine)
+                crontab::collect_advice(&table, &machine)
                     .iter()
                     .map(Advice::in_one_line),
             );
@@ -66,7 +66,7 @@ pub(super) fn check(
     }
 
     for problem in &problems {
-        output::print(&(output::plain(&input.describe(problem)) + "\n"))?;
+        output::print(&(output::sanitize(&input.describe(problem)) + "\n"))?;
     }
     if !problems.is_empty() {
         return Ok(Status::Warning.into());

@@ -7,7 +7,7 @@ use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
-use crate::output::on_key;
+use crate::output::command_for_key;
 use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
 
@@ -47,7 +47,7 @@ pub(super) fn declare<'a>(
     let zones = config::cron_zones();
     for job in jobs {
         let key = &job.key;
-        let declared = declared(job, &zones);
+        let declared = declared_job(job, &zones);
         let rule = |rows: &mut _, now| schedule::declare(rows, key, &declared, declarer, now);
         session.write(|store, _| store.amend(key, &rule))?;
     }
@@ -55,7 +55,7 @@ pub(super) fn declare<'a>(
 }
 
 /// The last of the `zones` is the host's own. Cron inherits this shell's `TZ` only in a container.
-fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
+fn declared_job(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     let mut declared = DeclaredJob {
         every: job.every.clone(),
         in_other_zones: Vec::new(),
@@ -74,10 +74,10 @@ fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     }
     declared.names_zone = without_zone.has_named_zone();
 
-    let ignoring_cron_tz = without_zone.or_in(host_zone);
-    let obeying_cron_tz = calendar.or_in(host_zone);
+    let ignoring_cron_tz = without_zone.with_default_zone(host_zone);
+    let obeying_cron_tz = calendar.with_default_zone(host_zone);
     let now = clock::host_time();
-    let due_later = if ignoring_cron_tz.next(now) > obeying_cron_tz.next(now) {
+    let due_later = if ignoring_cron_tz.next_after(now) > obeying_cron_tz.next_after(now) {
         ignoring_cron_tz
     } else {
         obeying_cron_tz.clone()
@@ -88,14 +88,14 @@ fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     declared.in_other_zones = zones
         .iter()
         .chain(&crontab_zone)
-        .map(|zone| without_zone.or_in(zone))
+        .map(|zone| without_zone.with_default_zone(zone))
         .chain([obeying_cron_tz])
         .collect();
     declared
 }
 
 /// Describes a doubt about this key.
-pub(super) fn finding(key_doubt: &KeyDoubt, key: &Key) -> String {
+pub(super) fn describe_doubt(key_doubt: &KeyDoubt, key: &Key) -> String {
     match key_doubt {
         KeyDoubt::Twin(twin) => format!(
             "the store has \"{twin}\" with the same name and times; if that is the same job on \
@@ -107,9 +107,13 @@ pub(super) fn finding(key_doubt: &KeyDoubt, key: &Key) -> String {
     }
 }
 
-/// Returns how to settle a doubt by hand. `crontab` is the name of this crontab.
-pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str) -> String {
-    let key = other_key(key_doubt, &job.key, crontab);
+/// Returns how to clear up a doubt by hand. `crontab` is the name of this crontab.
+pub(super) fn remedy_for_doubt(
+    key_doubt: &KeyDoubt,
+    job: &ExpectedJob<'_>,
+    crontab: &str,
+) -> String {
+    let key = replacement_key(key_doubt, &job.key, crontab);
     let how = if job.is_converted && !job.is_named {
         format!("put '# dblock: --key {key}' above the line and convert again")
     } else {
@@ -120,7 +124,7 @@ pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str)
         // The twin's host gets the opposite advice. If each host followed its own, the keys would
         // only swap, hence "on every host".
         KeyDoubt::Twin(_) => {
-            let retire = on_key("retire", &job.key);
+            let retire = command_for_key("retire", &job.key);
             format!(
                 "in that case, on every host, make the commands identical, {how}; then run: {retire}"
             )
@@ -129,13 +133,13 @@ pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str)
     }
 }
 
-/// Returns the key that settles a doubt. It is the same on every host.
-pub(super) fn other_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) -> String {
+/// Returns the key that clears up a doubt. It is the same on every host.
+pub(super) fn replacement_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) -> String {
     match key_doubt {
         KeyDoubt::Twin(twin) => twin.clone(),
         KeyDoubt::Taken => {
             let name = crontab.trim_start_matches('/');
-            let is_odd = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+            let is_odd = |c: char| !c.is_ascii_alphanumeric() && c != '_';
             format!("{key}.{}", name.replace(is_odd, "-"))
         }
     }
@@ -143,18 +147,21 @@ pub(super) fn other_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) -> Strin
 
 /// Returns a line about each job that the crontab had at an earlier declaration, and no longer has.
 /// The twins in `open_doubts` are left out, because the advice for them is to adopt their keys.
-pub(super) fn gone(stored: &StoredJobs<'_>, open_doubts: &[KeyDoubt]) -> Vec<String> {
+pub(super) fn removed_job_remarks(
+    stored: &StoredJobs<'_>,
+    open_doubts: &[KeyDoubt],
+) -> Vec<String> {
     stored
-        .gone()
+        .removed_jobs()
         .into_iter()
         .filter(|job| !open_doubts.contains(&KeyDoubt::Twin(job.key.clone())))
-        .map(describe_gone)
+        .map(describe_removed_job)
         .collect()
 }
 
-fn describe_gone(job: &StoredJob) -> String {
+fn describe_removed_job(job: &StoredJob) -> String {
     let key = Key::from_store(job.key.clone());
-    let retire = on_key("retire", &key);
+    let retire = command_for_key("retire", &key);
     if job.is_only_here {
         format!(
             "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone: {retire}"
@@ -169,9 +176,9 @@ fn describe_gone(job: &StoredJob) -> String {
 /// Adds a remark about each key whose last crontab entry was removed, unless [`gone`] has already
 /// named the key. [`gone`] covers only the keys that this crontab declared, but the store also
 /// expects a job that has run without being declared.
-pub(super) fn add_abandoned(remarks: &mut Vec<String>, keys: &[Key]) {
+pub(super) fn add_abandoned_key_remarks(remarks: &mut Vec<String>, keys: &[Key]) {
     for key in keys {
-        let retire = on_key("retire", key);
+        let retire = command_for_key("retire", key);
         if !remarks.iter().any(|remark| remark.ends_with(&retire)) {
             remarks.push(format!(
                 "no entry of this crontab starts \"{key}\" any more; once no host runs it under that key: {retire}"

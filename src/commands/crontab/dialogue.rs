@@ -7,7 +7,7 @@ use anyhow::Error;
 use crate::config::ConfigError;
 use crate::crontab::{Addition, ChangedLine, LONG_TTL, Placement, Proposal};
 use crate::masking;
-use crate::output::{self, Console, duration_word};
+use crate::output::{self, Console, format_duration_option};
 
 /// How far the text about a job is indented.
 const INDENT: usize = 2;
@@ -40,7 +40,7 @@ impl Dialogue {
     /// Says something that is not about one job.
     pub(super) fn say(self, clause: &str) {
         if self.is_on_screen() {
-            output::paragraph(&sentence(clause), 0);
+            output::print_paragraph(&to_sentence(clause), 0);
         } else {
             self.console.notice(&clause);
         }
@@ -49,12 +49,12 @@ impl Dialogue {
     /// Begins a new subject.
     pub(super) fn blank_line(self) {
         if self.is_on_screen() {
-            output::explain("\n");
+            output::print_to_stderr("\n");
         }
     }
 
     /// Shows a line, and some clauses about it.
-    pub(super) fn about(self, line: usize, text: &str, clauses: &[String]) {
+    pub(super) fn show_line_with_clauses(self, line: usize, text: &str, clauses: &[String]) {
         let heading = format!("line {line}: {}", masking::without_passwords(text));
         self.show(&heading, clauses);
     }
@@ -63,10 +63,10 @@ impl Dialogue {
     fn show(self, heading: &str, clauses: &[String]) {
         if self.is_on_screen() {
             self.blank_line();
-            output::paragraph(heading, 0);
+            output::print_paragraph(heading, 0);
             if !clauses.is_empty() {
-                let sentences = Vec::from_iter(clauses.iter().map(|clause| sentence(clause)));
-                output::paragraph(&sentences.join(" "), INDENT);
+                let sentences = Vec::from_iter(clauses.iter().map(|clause| to_sentence(clause)));
+                output::print_paragraph(&sentences.join(" "), INDENT);
             }
         } else if clauses.is_empty() {
             self.console.notice(&heading);
@@ -85,9 +85,9 @@ impl Dialogue {
         };
         let mut clauses = proposal.reasons.clone();
         clauses.insert(0, verdict.to_owned());
-        self.about(proposal.line, &proposal.text, &clauses);
+        self.show_line_with_clauses(proposal.line, &proposal.text, &clauses);
         if let Some(line) = &proposal.line_instead {
-            self.show_line(proposal, &masking::without_passwords(line));
+            self.show_suggested_line(proposal, &masking::without_passwords(line));
         }
 
         if proposal.is_open {
@@ -124,7 +124,7 @@ impl Dialogue {
     }
 
     /// Shows the suggested replacement for a job's line, unwrapped so that it can be copied.
-    fn show_line(self, proposal: &Proposal, line: &str) {
+    fn show_suggested_line(self, proposal: &Proposal, line: &str) {
         let mut reminders = Vec::new();
         if proposal.can_be_marked {
             reminders.push(
@@ -137,9 +137,9 @@ impl Dialogue {
         }
 
         if self.is_on_screen() {
-            output::explain(&format!("    {}\n", output::plain(line)));
+            output::print_to_stderr(&format!("    {}\n", output::sanitize(line)));
             for reminder in reminders {
-                output::paragraph(&sentence(reminder), INDENT);
+                output::print_paragraph(&to_sentence(reminder), INDENT);
             }
         } else {
             let number = proposal.line;
@@ -167,7 +167,7 @@ impl Dialogue {
     }
 
     /// Says what dblock cannot know about a job, before the user decides.
-    pub(super) fn introduce(self) {
+    pub(super) fn print_introduction(self) {
         self.blank_line();
         self.say("a converted job may run on a different host each time");
         self.say("a job that backs up or cleans this host's own files has to run on every host");
@@ -198,7 +198,7 @@ impl Dialogue {
 
     /// Returns whether the jobs that are due hourly or less often shall get a long TTL.
     pub(super) fn wants_long_ttl(self) -> Result<bool, Error> {
-        let ttl = duration_word(LONG_TTL);
+        let ttl = format_duration_option(LONG_TTL);
         self.blank_line();
         self.say(&format!(
             "with the default --ttl, a database restart kills a running job. With --ttl {ttl} the \
@@ -254,8 +254,8 @@ impl Dialogue {
         match entry {
             None => self.say(warning),
             Some(entry) if self.is_on_screen() => {
-                output::paragraph(sentence(warning).trim_end_matches('.'), 0);
-                output::explain(&format!("    {}\n", output::plain(entry)));
+                output::print_paragraph(to_sentence(warning).trim_end_matches('.'), 0);
+                output::print_to_stderr(&format!("    {}\n", output::sanitize(entry)));
             }
             Some(entry) => self.say(&format!("{warning} {entry}")),
         }
@@ -294,7 +294,7 @@ impl Dialogue {
         if !self.asks || self.wants_to_install("Install the new crontab?", unlocks_a_job)? {
             Ok(())
         } else {
-            Err(not_confirmed())
+            Err(not_confirmed_error())
         }
     }
 
@@ -344,7 +344,10 @@ impl Dialogue {
     }
 
     /// Asks a question that has no default, so Enter alone is not accepted.
-    pub(super) fn insist<T: Copy>(question: &str, choices: [Choice<T>; 2]) -> Result<T, Error> {
+    pub(super) fn choose_without_default<T: Copy>(
+        question: &str,
+        choices: [Choice<T>; 2],
+    ) -> Result<T, Error> {
         let [(first, _), (second, _)] = choices;
         let prompt = format!("{question} [{first}/{second}] ");
         let help = format!("  dblock cannot tell. Type {first} or {second}: ");
@@ -377,8 +380,8 @@ impl Dialogue {
         let mut prompt = question;
         loop {
             let Some(answer) = output::ask(prompt)? else {
-                output::explain("\n");
-                return Err(not_confirmed());
+                output::print_to_stderr("\n");
+                return Err(not_confirmed_error());
             };
             if let Some(understood) = understand(&answer.to_lowercase()) {
                 return Ok(understood);
@@ -388,12 +391,12 @@ impl Dialogue {
     }
 }
 
-fn not_confirmed() -> Error {
+fn not_confirmed_error() -> Error {
     ConfigError::Usage("not confirmed".to_owned()).into()
 }
 
 /// Returns a clause as a sentence.
-fn sentence(clause: &str) -> String {
+fn to_sentence(clause: &str) -> String {
     // A full stop would be copied with a command.
     let ends_in_command = clause
         .rsplit_once(": ")

@@ -15,7 +15,7 @@ use super::input::{Input, advice_to_name_file};
 use super::inspection::NOT_ONLY_CRON;
 use super::install::guard_against_pipe;
 use super::machine::Machine;
-use super::options::{options, program};
+use super::options::{convert_options, program_path};
 use crate::cli::{self, CrontabArgs, CrontabFormat};
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError};
@@ -29,21 +29,21 @@ const INPUT_WAIT: Duration = Duration::from_secs(5);
 
 /// Prints the converted crontab, or with `--undo` the restored one. After an error, or even a panic,
 /// it prints the input instead.
-pub(super) fn filter(
+pub(super) fn run_filter(
     mut session: Session,
     args: &CrontabArgs,
     file: Option<&Path>,
 ) -> Result<Exit, Error> {
-    let mut source = open(file)?;
-    let mut bytes = Vec::new();
-    let input = Input::read(file, &mut source, &mut bytes);
+    let mut source = open_input(file)?;
+    let mut original = Vec::new();
+    let input = Input::read(file, &mut source, &mut original);
 
-    let edit = AssertUnwindSafe(|| edit(&mut session, args, &input?));
-    match panic::catch_unwind(edit).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
-        Ok(edited) => output::deliver(&edited)?,
+    let attempt = AssertUnwindSafe(|| convert_or_undo(&mut session, args, &input?));
+    match panic::catch_unwind(attempt).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
+        Ok(new_crontab) => output::print_or_fail(&new_crontab)?,
         Err(error) => {
             // Print the input unchanged, or `| crontab -` would install an empty crontab.
-            output::deliver(&bytes)?;
+            output::print_or_fail(&original)?;
             // The read may have stopped early, for example at the size limit.
             io::copy(&mut source, &mut io::stdout())?;
             return Err(error.context("the crontab is unchanged"));
@@ -53,7 +53,7 @@ pub(super) fn filter(
 }
 
 /// Prints the input unchanged after a usage error, so that `| crontab -` does not install an empty crontab.
-pub(crate) fn pass_through(args: &[OsString]) {
+pub(crate) fn pass_crontab_through(args: &[OsString]) {
     if args.iter().any(|word| word == "--install") {
         guard_against_pipe(Console {
             quiet: true,
@@ -63,7 +63,7 @@ pub(crate) fn pass_through(args: &[OsString]) {
 
     match file_argument(args).and_then(|path| fs::File::open(path).ok()) {
         Some(mut file) => drop(io::copy(&mut file, &mut io::stdout())),
-        None => pass_standard_input(),
+        None => copy_stdin_to_stdout(),
     }
 }
 
@@ -92,7 +92,7 @@ fn file_argument(args: &[OsString]) -> Option<&Path> {
 }
 
 /// Copies standard input to standard output, unless it is a terminal or silent for `INPUT_WAIT`.
-fn pass_standard_input() {
+fn copy_stdin_to_stdout() {
     let mut input = io::stdin();
     if !input.is_terminal() && clock::await_readable(&[input.as_fd()], INPUT_WAIT) == Ok(true) {
         io::copy(&mut input, &mut io::stdout()).ok();
@@ -100,7 +100,7 @@ fn pass_standard_input() {
 }
 
 /// Opens the named file, or else standard input, which must not be a terminal.
-pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
+pub(super) fn open_input(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
     let Some(path) = file else {
         if io::stdin().is_terminal() {
             let why = "name a file; to change your own crontab, add --install";
@@ -117,7 +117,7 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
 
     // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`. The crontab is then
     // on standard input, and has to reach the next command.
-    pass_standard_input();
+    copy_stdin_to_stdout();
     Err(ConfigError::Config(format!(
         "cannot read {}: {error}",
         path.display()
@@ -126,59 +126,63 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
 
 /// Returns the new crontab in the encoding of the input, and prints the notes and warnings about it.
 /// With `--declare`, it also declares the jobs to the store.
-fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<Vec<u8>, Error> {
+fn convert_or_undo(
+    session: &mut Session,
+    args: &CrontabArgs,
+    input: &Input<'_>,
+) -> Result<Vec<u8>, Error> {
     let console = session.console;
     let machine = Machine::new(&args.store);
-    let invalid = |note: LineNote| input.invalid(&note);
-    let table = input.table(args, &machine).map_err(invalid)?;
+    let to_error = |note: LineNote| input.error_for(&note);
+    let table = input.parse_table(args, &machine).map_err(to_error)?;
 
-    let edit = if args.undo {
-        crontab::undo(&table).map_err(invalid)?
+    let rewrite = if args.undo {
+        crontab::undo(&table).map_err(to_error)?
     } else {
-        let program = program()?;
-        let options = options(args, &program, Mode::Filter)?;
-        crontab::convert(&table, &options, &machine).map_err(invalid)?
+        let program = program_path()?;
+        let options = convert_options(args, &program, Mode::Filter)?;
+        crontab::convert(&table, &options, &machine).map_err(to_error)?
     };
-    let bytes = input.encode(&edit.text)?;
-    let edited = Table::read(&edit.text, Some(table.format), &machine);
+    let new_crontab = input.encode(&rewrite.text)?;
+    let new_table = Table::read(&rewrite.text, Some(table.format), &machine);
 
-    let mut lines = Vec::from_iter(edit.notes.iter().map(|note| input.describe(note)));
-    if let Ok(edited) = &edited
+    let mut messages = Vec::from_iter(rewrite.notes.iter().map(|note| input.describe(note)));
+    if let Ok(new_table) = &new_table
         && !args.undo
     {
-        if edit.text != input.text {
-            for note in crontab::shared_flocks(edited, |line| line) {
-                lines.push(format!("warning: {}", input.describe(&note)));
+        if rewrite.text != input.text {
+            for note in crontab::check_shared_flocks(new_table, |line| line) {
+                messages.push(format!("warning: {}", input.describe(&note)));
             }
         }
-        for advice in crontab::advice(edited, &machine) {
+        for advice in crontab::collect_advice(new_table, &machine) {
             let note = advice.in_one_line();
-            lines.push(format!("warning: {}", input.describe(&note)));
+            messages.push(format!("warning: {}", input.describe(&note)));
         }
     }
 
     if args.declare {
-        let edited = edited.as_ref().map_err(|note| input.invalid(note))?;
-        lines.extend(declare_jobs(session, args, input, edited, &machine)?);
+        let new_table = new_table.as_ref().map_err(|note| input.error_for(note))?;
+        messages.extend(declare_jobs(session, args, input, new_table, &machine)?);
     }
 
-    for line in &lines {
-        console.notice(line);
+    for message in &messages {
+        console.notice(message);
     }
     // Report a job's changed key even with --quiet: the job runs twice until all hosts have that key.
-    for note in &edit.new_keys {
+    for note in &rewrite.new_keys {
         console.warn(&input.describe(note));
     }
 
-    if edit.text == input.text {
+    if rewrite.text == input.text {
         console.notice(&"nothing to change");
     } else if !args.undo {
-        warn_of_missing_store(console, args, input, edited.as_ref().ok(), &machine);
+        warn_of_missing_store(console, args, input, new_table.as_ref().ok(), &machine);
         console.notice(
             &"each job with a key runs on one host; '# dblock: skip' above one lets it run on every host",
         );
     }
-    Ok(bytes)
+    Ok(new_crontab)
 }
 
 /// Warns if the lines of a converted crontab would find no store when cron runs them.
@@ -203,7 +207,7 @@ fn warn_of_missing_store(
              {NOT_ONLY_CRON}"
         ));
     } else if let Some(table) = converted
-        && let Some(note) = crontab::missing_settings(table, machine)
+        && let Some(note) = crontab::check_missing_settings(table, machine)
     {
         console.notice(&format_args!("warning: {}", note.text));
     }
@@ -218,25 +222,25 @@ fn declare_jobs(
     table: &Table<'_>,
     machine: &Machine,
 ) -> Result<Vec<String>, Error> {
-    let jobs = crontab::expected(table).map_err(|note| input.invalid(&note))?;
-    let name = input.name(machine);
-    let declarer = declare::declarer(args.prefix.as_deref(), &name);
-    let stored = declare::stored_jobs(session, &declarer)?;
+    let jobs = crontab::expected_jobs(table).map_err(|note| input.error_for(&note))?;
+    let crontab_name = input.name(machine);
+    let declarer = declare::declarer(args.prefix.as_deref(), &crontab_name);
+    let jobs_in_store = declare::stored_jobs(session, &declarer)?;
     declare::declare(session, &jobs, &declarer)?;
 
-    let stored = StoredJobs::new(&stored, &jobs, declarer.crontab);
-    let mut lines = vec![format!("jobs declared: {}", jobs.len())];
+    let stored = StoredJobs::new(&jobs_in_store, &jobs, declarer.crontab);
+    let mut messages = vec![format!("jobs declared: {}", jobs.len())];
     if jobs.is_empty() && input.file.is_none() {
-        lines.push(format!(
+        messages.push(format!(
             "no job was declared; {}",
             advice_to_name_file("--declare")
         ));
     }
-    for note in crontab::undeclarable(table) {
-        lines.push(input.describe(&note));
+    for note in crontab::notes_on_undeclarable_jobs(table) {
+        messages.push(input.describe(&note));
     }
 
-    let mut key_doubts = Vec::new();
+    let mut reported_doubts = Vec::new();
     for job in &jobs {
         let Some(key_doubt) = stored.key_doubt(job) else {
             continue;
@@ -245,15 +249,15 @@ fn declare_jobs(
         // with the same name and times, but another key. If a `# dblock:` comment names this job's
         // key, the user has already decided whether the two are the same job.
         if key_doubt == KeyDoubt::Taken || !job.is_named {
-            let finding = declare::finding(&key_doubt, &job.key);
-            let remedy = declare::remedy(&key_doubt, job, &name);
-            let note = LineNote::new(job.lines[0], format!("warning: {finding}; {remedy}"));
-            lines.push(input.describe(&note));
-            key_doubts.push(key_doubt);
+            let problem = declare::describe_doubt(&key_doubt, &job.key);
+            let remedy = declare::remedy_for_doubt(&key_doubt, job, &crontab_name);
+            let note = LineNote::new(job.lines[0], format!("warning: {problem}; {remedy}"));
+            messages.push(input.describe(&note));
+            reported_doubts.push(key_doubt);
         }
     }
 
     // A twin that was reported above is not also reported as a removed job.
-    lines.extend(declare::gone(&stored, &key_doubts));
-    Ok(lines)
+    messages.extend(declare::removed_job_remarks(&stored, &reported_doubts));
+    Ok(messages)
 }

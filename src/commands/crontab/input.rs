@@ -57,13 +57,13 @@ impl<'a> Input<'a> {
         bytes.context("save the crontab as UTF-8")
     }
 
-    pub(super) fn table(
+    pub(super) fn parse_table(
         &self,
         args: &CrontabArgs,
         machine: &Machine,
     ) -> Result<Table<'_>, LineNote> {
         let is_of_a_user = self.file.is_none() || self.spool_user(machine).is_some();
-        let format = if self.system_file().is_some() {
+        let format = if self.system_file_name().is_some() {
             Some(Format::System)
         } else if machine::has_busybox() {
             Some(Format::Busybox)
@@ -82,11 +82,11 @@ impl<'a> Input<'a> {
     pub(super) fn is_ignored_by_cron(&self) -> bool {
         let path = self.file.and_then(|file| std::path::absolute(file).ok());
         let is_installed = path.is_some_and(|path| path.starts_with("/etc"));
-        is_installed && self.system_file().is_some() && machine::has_busybox()
+        is_installed && self.system_file_name().is_some() && machine::has_busybox()
     }
 
     /// Returns the file's name, if it is /etc/crontab or lies in a cron.d.
-    fn system_file(&self) -> Option<String> {
+    fn system_file_name(&self) -> Option<String> {
         let path = std::path::absolute(self.file?).ok()?;
         let is_system = path == Path::new("/etc/crontab") || path.parent()?.ends_with("cron.d");
         if !is_system {
@@ -113,7 +113,7 @@ impl<'a> Input<'a> {
     /// Returns the name that identifies the crontab on every host: `/backup` for /etc/cron.d/backup,
     /// or the user name for a user's crontab.
     pub(super) fn name(&self, machine: &Machine) -> String {
-        if let Some(file_name) = self.system_file() {
+        if let Some(file_name) = self.system_file_name() {
             return format!("/{file_name}");
         }
         self.spool_user(machine)
@@ -129,7 +129,7 @@ impl<'a> Input<'a> {
         }
     }
 
-    pub(super) fn invalid(&self, note: &LineNote) -> ConfigError {
+    pub(super) fn error_for(&self, note: &LineNote) -> ConfigError {
         ConfigError::Config(self.describe(note))
     }
 }

@@ -8,10 +8,10 @@ use anyhow::{Context as _, Error};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::as_cron::as_cron;
+use super::as_cron::run_as_cron;
 use super::declare;
 use super::machine::{Account, Machine};
-use crate::commands::listing::{RowFilter, each_row};
+use crate::commands::listing::{RowFilter, for_each_row};
 use crate::commands::session::Session;
 use crate::commands::trial;
 use crate::config::{self, ConfigError, NO_STORE};
@@ -30,10 +30,10 @@ use crate::system::fork;
 use crate::system::guides::guide;
 
 /// The first version that has all options of a converted line, and understands a declaration.
-const OLDEST: [u8; 3] = [0, 2, 1];
+const OLDEST_USABLE_VERSION: [u8; 3] = [0, 2, 1];
 
 /// How many runs are read to find the versions of the other hosts.
-const RUNS: u32 = 1000;
+const RUNS_TO_READ: u32 = 1000;
 
 /// The end of each message that says that cron does not pass variables on. dblock cannot tell which
 /// program will run a crontab.
@@ -90,7 +90,7 @@ struct Findings {
     store: String,
     is_lock_file: bool,
     known: Vec<StoredJob>,
-    /// The hosts whose last run used a dblock older than [`OLDEST`].
+    /// The hosts whose last run used a dblock older than [`OLDEST_USABLE_VERSION`].
     old_hosts: Vec<String>,
     /// The keys with no TTL in the settings. Empty unless the store is a server that allows a long
     /// TTL.
@@ -106,7 +106,7 @@ impl Stores<'_> {
     /// Fails unless each job could take its lock.
     pub(super) fn inspect(&self, jobs: &[ExpectedJob<'_>]) -> Result<Inspection, Error> {
         let mut inspection = Inspection::default();
-        let launches = by_launch(jobs, self.machine);
+        let launches = group_by_launch(jobs, self.machine);
 
         let has_settings_of_fallback = launches
             .iter()
@@ -114,7 +114,9 @@ impl Stores<'_> {
         if !has_settings_of_fallback {
             let (known, conversions) = self.read_fallback().unwrap_or_default();
             let stored = StoredJobs::new(&known, jobs, self.declarer.crontab);
-            inspection.remarks.extend(declare::gone(&stored, &[]));
+            inspection
+                .remarks
+                .extend(declare::removed_job_remarks(&stored, &[]));
             if launches.is_empty() {
                 inspection.add_conversions(conversions);
             }
@@ -124,7 +126,9 @@ impl Stores<'_> {
             let account = self.account(launch)?;
             let keys = Vec::from_iter(indices.iter().map(|index| &jobs[*index].key));
             let findings = self.examine_as_cron(launch, &account, &keys)?;
-            inspection.stores.insert(describe(&findings, &account));
+            inspection
+                .stores
+                .insert(describe_findings(&findings, &account));
 
             let stored = StoredJobs::new(&findings.known, jobs, self.declarer.crontab);
             let mut open_doubts = Vec::new();
@@ -146,7 +150,7 @@ impl Stores<'_> {
 
             inspection
                 .remarks
-                .extend(declare::gone(&stored, &open_doubts));
+                .extend(declare::removed_job_remarks(&stored, &open_doubts));
             inspection.has_preference |= findings.has_preference;
             inspection.add_conversions(findings.conversions);
             if !findings.old_hosts.is_empty() {
@@ -174,8 +178,8 @@ impl Stores<'_> {
         keys: &[&Key],
     ) -> Result<Findings, Error> {
         let file = self.machine.file_for_settings(launch.user);
-        as_cron(launch, account, self.console, |session| {
-            examine(session, launch, keys, &self.declarer)
+        run_as_cron(launch, account, self.console, |session| {
+            examine_store(session, launch, keys, &self.declarer)
                 .map_err(|error| with_advice_for_cron(error, account, file))
         })
         .with_context(|| format!("cron could not run the jobs of {}", account.name))
@@ -198,10 +202,10 @@ impl Stores<'_> {
     ) -> Option<T> {
         let account = self.account(&self.fallback).ok()?;
         let in_silence = |session: &mut Session| {
-            fork::release_streams();
+            fork::redirect_streams_to_null();
             task(session)
         };
-        as_cron(&self.fallback, &account, self.console, in_silence).ok()
+        run_as_cron(&self.fallback, &account, self.console, in_silence).ok()
     }
 
     /// Declares the jobs and stores the new answers. Returns the number of jobs.
@@ -210,7 +214,7 @@ impl Stores<'_> {
         jobs: &[ExpectedJob<'_>],
         answers: Option<&Conversion>,
     ) -> Result<usize, Error> {
-        let launches = by_launch(jobs, self.machine);
+        let launches = group_by_launch(jobs, self.machine);
         // The other hosts also have to learn that no job gets a lock.
         if launches.is_empty() && answers.is_some() {
             self.ask_fallback(|session| self.store_answers(session, answers));
@@ -218,9 +222,9 @@ impl Stores<'_> {
 
         let mut count = 0;
         for (launch, indices) in launches {
-            as_cron(launch, &self.account(launch)?, self.console, |session| {
+            run_as_cron(launch, &self.account(launch)?, self.console, |session| {
                 // The inspection has printed the warnings about the settings.
-                fork::release_streams();
+                fork::redirect_streams_to_null();
                 let own = indices.iter().map(|index| &jobs[*index]);
                 declare::declare(session, own, &self.declarer)?;
                 self.store_answers(session, answers)
@@ -250,7 +254,7 @@ impl Stores<'_> {
     }
 }
 
-fn describe(findings: &Findings, account: &Account) -> String {
+fn describe_findings(findings: &Findings, account: &Account) -> String {
     let mut text = format!("cron can use {}, as {}", findings.store, account.name);
     if findings.is_lock_file {
         text += "; but a lock file only protects jobs on this host";
@@ -266,7 +270,7 @@ fn describe(findings: &Findings, account: &Account) -> String {
 }
 
 /// Groups the jobs by how they connect to a store. Returns each group's launch and job indices.
-fn by_launch<'a>(
+fn group_by_launch<'a>(
     jobs: &'a [ExpectedJob<'a>],
     machine: &Machine,
 ) -> Vec<(&'a Launch<'a>, Vec<usize>)> {
@@ -276,10 +280,10 @@ fn by_launch<'a>(
     for (index, job) in jobs.iter().enumerate() {
         let Some(launch) = &job.launch else { continue };
         let has_command = *has_command_by_settings
-            .entry(launch.identity(false))
+            .entry(launch.store_identity(false))
             .or_insert_with(|| may_have_password_command(launch, machine));
 
-        let identity = launch.identity(has_command);
+        let identity = launch.store_identity(has_command);
         let (_, indices) = groups.entry(identity).or_insert((launch, Vec::new()));
         indices.push(index);
     }
@@ -287,7 +291,7 @@ fn by_launch<'a>(
 }
 
 fn may_have_password_command(launch: &Launch<'_>, machine: &Machine) -> bool {
-    match machine.store(launch) {
+    match machine.store_setting(launch) {
         StoreSetting::Found {
             has_password_command,
             ..
@@ -297,7 +301,7 @@ fn may_have_password_command(launch: &Launch<'_>, machine: &Machine) -> bool {
 }
 
 /// Tests a store as a job would use it, and reads its jobs. Runs in the process of [`as_cron`].
-fn examine(
+fn examine_store(
     session: &mut Session,
     launch: &Launch<'_>,
     keys: &[&Key],
@@ -305,13 +309,13 @@ fn examine(
 ) -> Result<Findings, Error> {
     check_program(&launch.program)?;
     // This fails for a mistake in the defaults of `run`, as each run would.
-    config::in_force(session.sources.file()?, None, None)?;
+    config::effective_settings(session.sources.file()?, None, None)?;
     let Some(settings) = session.settings_if_any()? else {
         return Err(NoStore.into());
     };
 
     let mut store = settings.endpoint.open(trial::limits(settings));
-    retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
+    retry::retry_until(settings.connect_timeout, |_| trial::run_trial(&mut *store))?;
 
     let has_history =
         settings.history && !settings.endpoint.offers().lacks.contains(&Feature::History);
@@ -322,7 +326,7 @@ fn examine(
 
     // Use the session's store, because the trial's store writes no history.
     let keeps_output = match keys.first() {
-        Some(key) if has_history => session.ask(|store| Ok(takes_output(store, key)))?,
+        Some(key) if has_history => session.ask(|store| Ok(can_store_output(store, key)))?,
         _ => false,
     };
 
@@ -345,7 +349,7 @@ fn examine(
         store: store_identity,
         is_lock_file,
         known: declare::stored_jobs(session, declarer)?,
-        old_hosts: old_hosts(session)?,
+        old_hosts: hosts_with_old_version(session)?,
         open_to_long_ttl,
         open_to_kept_output,
         has_preference,
@@ -370,7 +374,7 @@ fn stored_conversions(
 /// Returns whether a job could save its output. The tables of an earlier version lack the column,
 /// and an account may lack the privilege. The test write changes nothing, because no run has its
 /// owner id.
-fn takes_output(store: &mut dyn Store, key: &Key) -> bool {
+fn can_store_output(store: &mut dyn Store, key: &Key) -> bool {
     let of_no_run = Grant {
         key: key.clone(),
         slot: 0,
@@ -430,21 +434,21 @@ fn is_recent_enough(version: &str) -> bool {
         .split('.')
         .map_while(|number| number.parse().ok())
         .collect();
-    numbers >= OLDEST.to_vec()
+    numbers >= OLDEST_USABLE_VERSION.to_vec()
 }
 
-fn old_hosts(session: &mut Session) -> Result<Vec<String>, Error> {
+fn hosts_with_old_version(session: &mut Session) -> Result<Vec<String>, Error> {
     let recent = Query {
-        limit: RUNS,
+        limit: RUNS_TO_READ,
         ..Query::default()
     };
 
     let mut is_old_by_host = BTreeMap::new();
     // A store without a history has only the rows that runs leave behind.
-    each_row(session, &RowFilter::default(), |row| {
+    for_each_row(session, &RowFilter::default(), |row| {
         is_old_by_host.insert(row.claimant.host, is_from_old_version(&row.grant));
     })?;
-    for entry in session.optional(|store| store.history(&recent))? {
+    for entry in session.ask_if_permitted(|store| store.history(&recent))? {
         is_old_by_host.insert(entry.claimant.host, is_from_old_version(&entry.grant));
     }
 
@@ -456,5 +460,5 @@ fn is_from_old_version(grant: &Grant) -> bool {
     grant
         .owner
         .dblock_version()
-        .is_some_and(|version| version < OLDEST)
+        .is_some_and(|version| version < OLDEST_USABLE_VERSION)
 }

@@ -15,9 +15,9 @@ use super::input::Input;
 use super::inspection::Stores;
 use super::installer::Installer;
 use super::machine::Machine;
-use super::target::{Target, back_up, keep_copy_of_own};
+use super::target::{Target, back_up, back_up_own_crontab};
 use crate::cli::CrontabArgs;
-use crate::commands::destination::screen;
+use crate::commands::destination::stdout_screen;
 use crate::config::ConfigError;
 use crate::crontab::Launch;
 use crate::exit::Exit;
@@ -47,7 +47,7 @@ pub(super) fn install(
 
     let target = file.map_or(Target::Own, Target::File);
     let mut outcome = None;
-    let result = install_at(console, args, file, &mut outcome);
+    let result = install_crontab(console, args, file, &mut outcome);
     if outcome.is_none() || file.is_some() {
         guard_against_pipe(console);
     }
@@ -71,12 +71,12 @@ fn print_outcome(
 ) -> Result<(), Error> {
     let is_piped = is_pipe(&io::stdout());
     if is_piped && output::can_ask() {
-        output::deliver(target.read().unwrap_or_default())?;
+        output::print_or_fail(target.read().unwrap_or_default())?;
         if has_succeeded {
             console.notice(&outcome);
         }
     } else if has_succeeded || is_piped {
-        let lines = wrapped(&output::plain(outcome), max_width(screen()), 0);
+        let lines = wrapped(&output::sanitize(outcome), max_width(stdout_screen()), 0);
         output::print(&(lines.join("\n") + "\n"))?;
     }
     Ok(())
@@ -87,7 +87,7 @@ fn print_outcome(
 pub(super) fn guard_against_pipe(console: Console) {
     if is_pipe(&io::stdout())
         && !output::can_ask()
-        && let Some(copy) = keep_copy_of_own()
+        && let Some(copy) = back_up_own_crontab()
     {
         console.notice(&format_args!(
             "a copy of your crontab is in {}",
@@ -114,7 +114,7 @@ fn is_pipe(stream: &impl AsFd) -> bool {
 }
 
 /// Sets `outcome` as soon as the crontab has been replaced.
-fn install_at(
+fn install_crontab(
     console: Console,
     args: &CrontabArgs,
     file: Option<&Path>,
@@ -129,8 +129,8 @@ fn install_at(
     machine.owner = input.spool_user(&machine);
     let name = input.name(&machine);
     let table = input
-        .table(args, &machine)
-        .map_err(|note| input.invalid(&note))?;
+        .parse_table(args, &machine)
+        .map_err(|note| input.error_for(&note))?;
 
     let installer = Installer {
         args,
@@ -166,7 +166,7 @@ fn install_at(
             installer.dialogue.confirm(unlocks_a_job)?;
         }
         let new = input.encode(&plan.text)?;
-        *outcome = Some(replace(target, &name, &old, &new)?);
+        *outcome = Some(back_up_and_replace(target, &name, &old, &new)?);
     }
 
     installer.dialogue.blank_line();
@@ -183,7 +183,12 @@ fn install_at(
 }
 
 /// Replaces a crontab after saving it, and returns what to say about that.
-fn replace(target: Target<'_>, name: &str, old: &[u8], new: &[u8]) -> Result<String, ConfigError> {
+fn back_up_and_replace(
+    target: Target<'_>,
+    name: &str,
+    old: &[u8],
+    new: &[u8],
+) -> Result<String, ConfigError> {
     // The questions may have taken a long time.
     if target.read()? != old {
         let why = "somebody else has edited it in the meantime; run this again";
@@ -194,7 +199,7 @@ fn replace(target: Target<'_>, name: &str, old: &[u8], new: &[u8]) -> Result<Str
     target.replace(new)?;
     Ok(format!(
         "{}; its backup is {}",
-        target.outcome(),
+        target.success_message(),
         backup.display()
     ))
 }

@@ -10,7 +10,7 @@ use super::dialogue::Dialogue;
 use super::input::Input;
 use super::inspection::{Inspection, Stores};
 use super::machine::{self, Machine};
-use super::options::{options, program};
+use super::options::{convert_options, program_path};
 use super::plain_jobs;
 use crate::cli::CrontabArgs;
 use crate::config::ConfigError;
@@ -19,7 +19,7 @@ use crate::crontab::{
     KeyDoubt, Mode,
 };
 use crate::crontab::{Placement, Proposal, Table};
-use crate::output::text::some_of;
+use crate::output::text::list_first_names;
 use crate::records::Conversion;
 use crate::schedule::Every;
 
@@ -42,7 +42,7 @@ pub(super) struct Installer<'a> {
 
 /// The crontab to install.
 #[derive(Default)]
-pub(super) struct Plan {
+pub(super) struct InstallPlan {
     pub text: String,
     /// The messages to print once the crontab is installed.
     pub remarks: Vec<String>,
@@ -66,7 +66,7 @@ struct Replies<'a> {
 
 impl Replies<'_> {
     /// Returns the adopted answer to a question, or else asks it.
-    fn get<T: Clone>(
+    fn adopt_or_ask<T: Clone>(
         &mut self,
         field: fn(&mut Conversion) -> &mut Option<T>,
         ask: impl FnOnce() -> Result<T, Error>,
@@ -84,21 +84,22 @@ impl Replies<'_> {
 }
 
 impl Installer<'_> {
-    pub(super) fn wrap_jobs(&self) -> Result<Plan, Error> {
+    pub(super) fn wrap_jobs(&self) -> Result<InstallPlan, Error> {
         // Warnings are fatal here. For example, a misspelt comment was probably meant to keep a job
         // from being converted.
         if let Some(warning) = self.table.warnings.first() {
-            return Err(self.input.invalid(warning).into());
+            return Err(self.input.error_for(warning).into());
         }
 
-        let program = program()?;
-        let options = options(self.args, &program, Mode::Install { reruns: false })?;
+        let program = program_path()?;
+        let options = convert_options(self.args, &program, Mode::Install { reruns: false })?;
         let proposals = crontab::propose(&self.table, &options, self.machine)
-            .map_err(|note| self.input.invalid(&note))?;
+            .map_err(|note| self.input.error_for(&note))?;
 
         // Inspect the stores first, so that nobody answers questions for a crontab that cannot be
         // installed.
-        let proposed = self.candidate(&Answers::from_proposals(&proposals), &options, None)?;
+        let proposed =
+            self.build_candidate(&Answers::from_proposals(&proposals), &options, None)?;
         for store in &proposed.inspection.stores {
             self.dialogue.say(store);
         }
@@ -111,12 +112,12 @@ impl Installer<'_> {
             self.dialogue.say(&format!(
                 "this crontab was already converted on {host}, so dblock proposes the same changes"
             ));
-            let plan = self.plan(proposals.clone(), options, &proposed, Some(earlier))?;
+            let plan = self.ask_and_plan(proposals.clone(), options, &proposed, Some(earlier))?;
 
             let question = format!("Install it the same way as on {host}?");
             let unlocks_a_job = self.table.has_job_to_unlock();
             if self.dialogue.wants_to_install(&question, unlocks_a_job)? {
-                return Ok(Plan {
+                return Ok(InstallPlan {
                     is_confirmed: true,
                     ..plan
                 });
@@ -124,14 +125,14 @@ impl Installer<'_> {
         }
 
         if proposals.iter().any(|proposal| proposal.is_new) {
-            self.dialogue.introduce();
+            self.dialogue.print_introduction();
         }
 
         match earlier {
             Some(earlier) if !self.dialogue.asks => {
                 self.plan_with_placements_of(earlier, proposals, options, &proposed)
             }
-            _ => self.plan(proposals, options, &proposed, None),
+            _ => self.ask_and_plan(proposals, options, &proposed, None),
         }
     }
 
@@ -144,7 +145,7 @@ impl Installer<'_> {
         proposals: Vec<Proposal>,
         options: ConvertOptions<'_>,
         proposed: &Candidate,
-    ) -> Result<Plan, Error> {
+    ) -> Result<InstallPlan, Error> {
         self.dialogue.blank_line();
         self.dialogue.say(&format!(
             "dblock reuses the answers given on {} about which of these jobs run on one host; to \
@@ -157,7 +158,7 @@ impl Installer<'_> {
             every_host: earlier.every_host.clone(),
             ..Conversion::default()
         };
-        let mut plan = self.plan(proposals, options, proposed, Some(&placements))?;
+        let mut plan = self.ask_and_plan(proposals, options, proposed, Some(&placements))?;
 
         // The result may lack options that this host had before, but its answers still hold.
         if earlier.host == self.machine.name()
@@ -187,14 +188,14 @@ impl Installer<'_> {
     }
 
     /// Returns what to store about this host's conversion, if there is anything new.
-    fn record(
+    fn conversion_to_store(
         &self,
         replies: Replies<'_>,
         text: &str,
         inspection: &Inspection,
     ) -> Result<Option<Conversion>, Error> {
         let host = self.machine.name().to_owned();
-        let after = self.read(text)?.checksum_of_jobs();
+        let after = self.parse_table(text)?.checksum_of_jobs();
 
         let has_own_answers = self.dialogue.asks
             && replies.adopted.is_none()
@@ -224,20 +225,20 @@ impl Installer<'_> {
     }
 
     /// Goes through the questions, and shows the result.
-    fn plan(
+    fn ask_and_plan(
         &self,
         mut proposals: Vec<Proposal>,
         mut options: ConvertOptions<'_>,
         proposed: &Candidate,
         adopted: Option<&Conversion>,
-    ) -> Result<Plan, Error> {
+    ) -> Result<InstallPlan, Error> {
         let mut replies = Replies {
             adopted,
             given: Conversion::default(),
         };
-        self.place_jobs(&mut proposals, &mut replies)?;
-        let (answers, settled) = self.settle_keys(&proposals, &options, proposed)?;
-        let inspection = &settled.inspection;
+        self.decide_placements(&mut proposals, &mut replies)?;
+        let (answers, with_final_keys) = self.resolve_key_doubts(&proposals, &options, proposed)?;
+        let inspection = &with_final_keys.inspection;
 
         let new_lines: Vec<usize> = proposals
             .iter()
@@ -245,11 +246,15 @@ impl Installer<'_> {
             .map(|proposal| proposal.line)
             .collect();
         if !new_lines.is_empty() {
-            let reruns = replies.get(|it| &mut it.reruns, || self.dialogue.wants_reruns())?;
+            let reruns = replies.adopt_or_ask(
+                |conversion| &mut conversion.reruns,
+                || self.dialogue.wants_reruns(),
+            )?;
             options.mode = Mode::Install { reruns };
         }
-        let long_ttl_lines = &self.long_ttl_lines(&settled, &new_lines, &mut replies)?;
-        let keep_output_lines = &self.keep_output_lines(&settled, &new_lines, &mut replies)?;
+        let long_ttl_lines = &self.long_ttl_lines(&with_final_keys, &new_lines, &mut replies)?;
+        let keep_output_lines =
+            &self.keep_output_lines(&with_final_keys, &new_lines, &mut replies)?;
         let options = ConvertOptions {
             long_ttl_lines,
             keep_output_lines,
@@ -257,7 +262,7 @@ impl Installer<'_> {
         };
 
         let draft = self.draft(&answers, &options)?;
-        let converted = self.read(&draft.text)?;
+        let converted = self.parse_table(&draft.text)?;
         let additions = if self.dialogue.asks && !new_lines.is_empty() {
             let earlier = self.related_conversion(inspection, &proposals);
             self.offer_additions(&converted, inspection, &earlier, &mut replies)?
@@ -268,15 +273,15 @@ impl Installer<'_> {
         self.show_changes(&draft, &converted, &additions);
         self.warn_of_mistakes(&draft, &proposals)?;
 
-        let text = converted.with(&additions);
+        let text = converted.text_with_additions(&additions);
         let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
         let abandoned = crontab::abandoned_keys(&self.table, &converted);
-        declare::add_abandoned(&mut remarks, &abandoned);
-        let undeclarable = crontab::undeclarable(&self.read(&text)?);
+        declare::add_abandoned_key_remarks(&mut remarks, &abandoned);
+        let undeclarable = crontab::notes_on_undeclarable_jobs(&self.parse_table(&text)?);
         remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
 
-        Ok(Plan {
-            answers: self.record(replies, &text, inspection)?,
+        Ok(InstallPlan {
+            answers: self.conversion_to_store(replies, &text, inspection)?,
             text,
             remarks,
             is_confirmed: false,
@@ -302,7 +307,7 @@ impl Installer<'_> {
     }
 
     /// Shows the jobs that are not routine, and lets the user decide about them.
-    fn place_jobs(
+    fn decide_placements(
         &self,
         proposals: &mut [Proposal],
         replies: &mut Replies<'_>,
@@ -318,11 +323,11 @@ impl Installer<'_> {
                 && let Some(adopted) = replies.adopted
             {
                 if adopted.one_host.contains(&job) {
-                    proposal.answer(true);
+                    proposal.apply_answer(true);
                     continue;
                 }
                 if adopted.every_host.contains(&job) {
-                    proposal.answer(false);
+                    proposal.apply_answer(false);
                     left_by_adoption.push(proposal.line);
                     continue;
                 }
@@ -347,7 +352,7 @@ impl Installer<'_> {
                 .say(&format!("line {line} keeps running on every host")),
             lines => self.dialogue.say(&format!(
                 "lines {} keep running on every host",
-                some_of(lines)
+                list_first_names(lines)
             )),
         }
         Ok(())
@@ -362,12 +367,15 @@ impl Installer<'_> {
     ) -> Result<Vec<usize>, Error> {
         let lines = self.lines_for_offer(draft, new_lines, |index, job| {
             let is_rare =
-                matches!(&job.every, Every::Calendar(calendar) if calendar.gaps().0 >= HOUR);
+                matches!(&job.every, Every::Calendar(calendar) if calendar.min_and_max_period().0 >= HOUR);
             inspection.may_get_long_ttl.contains(&index) && is_rare && !job.has_ttl
         })?;
 
         let is_wanted = !lines.is_empty()
-            && replies.get(|it| &mut it.long_ttl, || self.dialogue.wants_long_ttl())?;
+            && replies.adopt_or_ask(
+                |conversion| &mut conversion.long_ttl,
+                || self.dialogue.wants_long_ttl(),
+            )?;
         Ok(if is_wanted { lines } else { Vec::new() })
     }
 
@@ -391,7 +399,7 @@ impl Installer<'_> {
             None if lines.is_empty() => false,
             None => {
                 let ask = || self.dialogue.wants_to_keep_output();
-                replies.get(|it| &mut it.keep_output, ask)?
+                replies.adopt_or_ask(|conversion| &mut conversion.keep_output, ask)?
             }
         };
         Ok(if is_wanted { lines } else { Vec::new() })
@@ -459,15 +467,18 @@ impl Installer<'_> {
         let has_declined = is_further_job && earlier.prefer.as_deref() == Some(DECLINED);
         if !has_declined
             && !inspection.has_preference
-            && converted.line_to_prefer(own_name).is_some()
+            && converted.preference_line(own_name).is_some()
         {
             let suggested = match earlier.prefer.as_deref() {
                 None | Some(DECLINED) => own_name,
                 Some(host) => host,
             };
-            let host = replies.get(|it| &mut it.prefer, || self.ask_to_prefer(suggested))?;
+            let host = replies.adopt_or_ask(
+                |conversion| &mut conversion.prefer,
+                || self.ask_to_prefer(suggested),
+            )?;
             if host != DECLINED
-                && let Some(line) = converted.line_to_prefer(&host)
+                && let Some(line) = converted.preference_line(&host)
             {
                 additions.push(line);
             }
@@ -477,10 +488,10 @@ impl Installer<'_> {
         if has_declined_alerts {
             return Ok(additions);
         }
-        match converted.line_to_alert() {
+        match converted.alert_offer() {
             Some(AlertOffer::Line(line)) => {
                 let ask = || self.dialogue.wants_alerts(machine::can_send_mail());
-                if replies.get(|it| &mut it.alert, ask)? {
+                if replies.adopt_or_ask(|conversion| &mut conversion.alert, ask)? {
                     additions.push(line);
                 }
             }
@@ -500,14 +511,14 @@ impl Installer<'_> {
     }
 
     /// Asks about the keys that are in doubt. Returns the answers, and the crontab that has them.
-    fn settle_keys(
+    fn resolve_key_doubts(
         &self,
         proposals: &[Proposal],
         options: &ConvertOptions<'_>,
         proposed: &Candidate,
     ) -> Result<(Answers, Candidate), Error> {
         let mut answers = Answers::from_proposals(proposals);
-        let placed = self.candidate(&answers, options, Some(proposed))?;
+        let placed = self.build_candidate(&answers, options, Some(proposed))?;
 
         let Candidate { draft, inspection } = &placed;
         self.with_jobs(&draft.text, |jobs| {
@@ -518,7 +529,7 @@ impl Installer<'_> {
                     .iter()
                     .filter(|proposal| lines.contains(&proposal.line))
                     .collect();
-                if let Some(key) = self.settle(key_doubt, job, &job_proposals)? {
+                if let Some(key) = self.resolve_key_doubt(key_doubt, job, &job_proposals)? {
                     for line in lines {
                         answers.set_key(line, &key);
                     }
@@ -528,12 +539,12 @@ impl Installer<'_> {
         })?;
 
         // Inspect again: after a change of key, the old key may have no line left.
-        let settled = self.candidate(&answers, options, Some(&placed))?;
-        Ok((answers, settled))
+        let with_final_keys = self.build_candidate(&answers, options, Some(&placed))?;
+        Ok((answers, with_final_keys))
     }
 
     /// Returns the key to write in the job's `# dblock:` comments, if there is an answer to record.
-    fn settle(
+    fn resolve_key_doubt(
         &self,
         key_doubt: &KeyDoubt,
         job: &ExpectedJob<'_>,
@@ -547,16 +558,16 @@ impl Installer<'_> {
         }
 
         let own_key = job.key.to_string();
-        let other_key = declare::other_key(key_doubt, &job.key, self.name);
+        let other_key = declare::replacement_key(key_doubt, &job.key, self.name);
         // With separate keys no run is skipped, whether or not the jobs are the same. But keep a key
         // that is already in use, because the other hosts use it too.
         let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
         let can_change_key = !is_answered && job.is_converted;
         let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
 
-        let mut clauses = vec![declare::finding(key_doubt, &job.key)];
+        let mut clauses = vec![declare::describe_doubt(key_doubt, &job.key)];
         if !is_open {
-            clauses.push(declare::remedy(key_doubt, job, self.name));
+            clauses.push(declare::remedy_for_doubt(key_doubt, job, self.name));
         } else if is_clash {
             clauses.push(format!(
                 "if you treat it as another job, it gets the key {other_key}; if \
@@ -567,9 +578,11 @@ impl Installer<'_> {
                 .push("if it is the same job, it gets that key, and needs the same command".into());
             clauses.push("if it is another job, it keeps its own key, and both run".into());
         }
-        self.dialogue
-            .despite_quiet()
-            .about(lines[0].line, &lines[0].text, &clauses);
+        self.dialogue.despite_quiet().show_line_with_clauses(
+            lines[0].line,
+            &lines[0].text,
+            &clauses,
+        );
         if !is_open {
             return Ok(None);
         }
@@ -577,9 +590,10 @@ impl Installer<'_> {
         let same_first = "  Is it the same job, or another one?";
         let key = match key_doubt {
             // No default: a user who presses Enter out of habit would get a job that runs twice.
-            KeyDoubt::Twin(_) => {
-                Dialogue::insist(same_first, [("same", &other_key), ("another", &own_key)])
-            }
+            KeyDoubt::Twin(_) => Dialogue::choose_without_default(
+                same_first,
+                [("same", &other_key), ("another", &own_key)],
+            ),
             KeyDoubt::Taken if proposes_other_key => self.dialogue.choose(
                 "  Is it another job, or the same one?",
                 [("another", &other_key), ("same", &own_key)],
@@ -594,13 +608,13 @@ impl Installer<'_> {
     /// Shows the errors and advice of `--check`, and which jobs no longer exclude each other. These
     /// warnings do not stop the installation.
     fn warn_of_mistakes(&self, draft: &Draft, proposals: &[Proposal]) -> Result<(), Error> {
-        let table = self.read(&draft.text)?;
-        let mut notes = crontab::check(&table, self.machine);
+        let table = self.parse_table(&draft.text)?;
+        let mut notes = crontab::find_mistakes(&table, self.machine);
         for note in &mut notes {
             note.line = draft.original_line(note.line);
         }
         if draft.text != self.input.text {
-            notes.extend(crontab::shared_flocks(&table, |line| {
+            notes.extend(crontab::check_shared_flocks(&table, |line| {
                 draft.original_line(line)
             }));
         }
@@ -613,7 +627,7 @@ impl Installer<'_> {
                 .say(&format!("warning: {}", self.input.describe(note)));
         }
 
-        let mut all_advice = crontab::advice(&table, self.machine);
+        let mut all_advice = crontab::collect_advice(&table, self.machine);
         for advice in &mut all_advice {
             advice.note.line = draft.original_line(advice.note.line);
         }
@@ -630,8 +644,8 @@ impl Installer<'_> {
     }
 
     /// Returns the crontab without dblock.
-    pub(super) fn unwrap_jobs(&self) -> Result<Plan, Error> {
-        let edit = crontab::undo(&self.table).map_err(|note| self.input.invalid(&note))?;
+    pub(super) fn unwrap_jobs(&self) -> Result<InstallPlan, Error> {
+        let edit = crontab::undo(&self.table).map_err(|note| self.input.error_for(&note))?;
         for note in &edit.notes {
             self.dialogue.say(&self.input.describe(note));
         }
@@ -642,14 +656,14 @@ impl Installer<'_> {
                           more, run 'dblock retire KEY'";
             remarks.push(remark.to_owned());
         }
-        Ok(Plan {
+        Ok(InstallPlan {
             text: edit.text,
             remarks,
-            ..Plan::default()
+            ..InstallPlan::default()
         })
     }
 
-    pub(super) fn declare(&self, plan: &Plan) -> Result<usize, Error> {
+    pub(super) fn declare(&self, plan: &InstallPlan) -> Result<usize, Error> {
         self.with_jobs(&plan.text, |jobs| {
             self.stores.declare(jobs, plan.answers.as_ref())
         })
@@ -657,7 +671,7 @@ impl Installer<'_> {
 
     /// Converts the crontab and inspects its stores. Reuses the `earlier` inspection if the text is
     /// equal.
-    fn candidate(
+    fn build_candidate(
         &self,
         answers: &Answers,
         options: &ConvertOptions<'_>,
@@ -674,12 +688,12 @@ impl Installer<'_> {
     fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {
         answers
             .apply(&self.table, options, self.machine)
-            .map_err(|note| self.input.invalid(&note))
+            .map_err(|note| self.input.error_for(&note))
     }
 
-    fn read<'text>(&self, text: &'text str) -> Result<Table<'text>, ConfigError> {
+    fn parse_table<'text>(&self, text: &'text str) -> Result<Table<'text>, ConfigError> {
         Table::read(text, Some(self.table.format), self.machine)
-            .map_err(|note| self.input.invalid(&note))
+            .map_err(|note| self.input.error_for(&note))
     }
 
     /// Calls `task` with the scheduled jobs of a converted text.
@@ -688,8 +702,8 @@ impl Installer<'_> {
         text: &str,
         task: impl FnOnce(&[ExpectedJob<'_>]) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let table = self.read(text)?;
-        let jobs = crontab::expected(&table).map_err(|note| self.input.invalid(&note))?;
+        let table = self.parse_table(text)?;
+        let jobs = crontab::expected_jobs(&table).map_err(|note| self.input.error_for(&note))?;
         task(&jobs)
     }
 }

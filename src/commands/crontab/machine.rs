@@ -80,9 +80,9 @@ impl Machine {
             Err(problem) => return vec![problem],
         };
 
-        let mut notes = crontab::check(&table, self);
+        let mut notes = crontab::find_mistakes(&table, self);
         notes.extend(crontab::review(&table, self));
-        for advice in crontab::advice(&table, self) {
+        for advice in crontab::collect_advice(&table, self) {
             notes.push(advice.in_one_line());
         }
         notes.extend(crontab::advice_on_settings(&table, self));
@@ -124,7 +124,7 @@ impl Machine {
             return Some(file.into());
         }
         if !file.contains('/')
-            && let Some(program) = search_path(file, path)
+            && let Some(program) = find_in_path(file, path)
         {
             return Some(program);
         }
@@ -150,14 +150,14 @@ pub(super) fn has_busybox() -> bool {
 
 /// Returns whether the machine has `sendmail`, which cron needs to send mail.
 pub(super) fn can_send_mail() -> bool {
-    search_path("sendmail", "/usr/sbin:/usr/lib:/usr/bin").is_some()
+    find_in_path("sendmail", "/usr/sbin:/usr/lib:/usr/bin").is_some()
 }
 
 fn is_program(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|metadata| metadata.is_file() && metadata.mode() & 0o111 != 0)
 }
 
-fn search_path(program: &str, path: &str) -> Option<PathBuf> {
+fn find_in_path(program: &str, path: &str) -> Option<PathBuf> {
     path.split(':')
         .filter(|directory| directory.starts_with('/'))
         .map(|directory| Path::new(directory).join(program))
@@ -169,12 +169,12 @@ impl NameLookup for Machine {
         matches!(User::from_name(name), Ok(Some(_)))
     }
 
-    fn finds(&self, program: &str, path: &str) -> bool {
+    fn finds_program(&self, program: &str, path: &str) -> bool {
         if program.contains('/') {
             // A relative path begins in the home of the line's user.
             return !program.starts_with('/') || is_program(Path::new(program));
         }
-        search_path(program, path).is_some()
+        find_in_path(program, path).is_some()
     }
 }
 
@@ -205,7 +205,7 @@ impl CronHost for Machine {
         is_text.then(|| String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    fn store(&self, launch: &Launch<'_>) -> StoreSetting {
+    fn store_setting(&self, launch: &Launch<'_>) -> StoreSetting {
         let Some(sources) = self.sources(launch) else {
             return StoreSetting::Unknown;
         };
@@ -232,7 +232,7 @@ impl CronHost for Machine {
     fn settings_fault(&self, launch: &Launch<'_>, options: &[String]) -> Option<String> {
         // The line's user may be able to read what this one cannot.
         let sources = self.sources(launch).filter(Sources::has_readable_file)?;
-        settings_check::refusal(&sources, options)
+        settings_check::settings_error(&sources, options)
     }
 
     fn has_any_default(&self, launch: &Launch<'_>, key: &str, options: &[&str]) -> bool {
@@ -333,7 +333,7 @@ mod tests {
 
             let machine = Machine::new(&StoreArgs::default());
             let table = Table::read(&text, Some(Format::User), &machine).expect("a crontab");
-            crontab::check(&table, &machine);
+            crontab::find_mistakes(&table, &machine);
             assert!(crontab::advice_on_settings(&table, &machine).is_empty());
         });
     }

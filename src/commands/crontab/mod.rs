@@ -27,7 +27,7 @@ use std::path::Path;
 
 use anyhow::Error;
 
-pub(crate) use self::filter::pass_through;
+pub(crate) use self::filter::pass_crontab_through;
 use self::input::Input;
 use super::session::Session;
 use crate::cli::CrontabArgs;
@@ -38,9 +38,9 @@ pub(super) fn crontab(session: Session, args: &CrontabArgs) -> Result<Exit, Erro
     if args.install {
         install::install(session.console, args, file)
     } else if args.check {
-        let input = Input::read(file, filter::open(file)?, &mut Vec::new())?;
+        let input = Input::read(file, filter::open_input(file)?, &mut Vec::new())?;
         check::check(session.console, args, &input)
     } else {
-        filter::filter(session, args, file)
+        filter::run_filter(session, args, file)
     }
 }

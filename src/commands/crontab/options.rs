@@ -11,12 +11,12 @@ use crate::masking;
 use crate::output;
 
 /// Returns the path of this program.
-pub(super) fn program() -> Result<String, Error> {
+pub(super) fn program_path() -> Result<String, Error> {
     let path = env::current_exe().context("cannot find the path of dblock")?;
     Ok(path.to_string_lossy().into_owned())
 }
 
-pub(super) fn options<'a>(
+pub(super) fn convert_options<'a>(
     args: &'a CrontabArgs,
     program: &'a str,
     mode: Mode,

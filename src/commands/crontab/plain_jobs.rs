@@ -8,7 +8,11 @@ use crate::{masking, output};
 
 /// Lists the plain jobs if there are several, and asks about them together.
 pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) -> Result<(), Error> {
-    let plain = Vec::from_iter(proposals.iter_mut().filter(|it| it.is_plain()));
+    let plain = Vec::from_iter(
+        proposals
+            .iter_mut()
+            .filter(|proposal| proposal.needs_only_confirmation()),
+    );
     let lines: Vec<usize> = plain.iter().map(|proposal| proposal.line).collect();
     let [first, second, ..] = lines[..] else {
         return Ok(());
@@ -18,22 +22,24 @@ pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) ->
     dialogue.say("nothing in these lines ties them to their host");
     for proposal in &plain {
         let label = format!("line {}: ", proposal.line);
-        output::list_item(&label, &masking::without_passwords(&proposal.text));
+        output::print_list_item(&label, &masking::without_passwords(&proposal.text));
     }
 
     dialogue.say("if some of them have to run on every host, answer with their line numbers");
     let question = "Run them on one host, or on every host? [ONE/every] ";
     let help = format!("  Type one, every, or numbers from the list, such as {first} {second}: ");
-    let exceptions = Dialogue::read_answer(question, &help, |answer| exceptions(answer, &lines))?;
+    let exceptions = Dialogue::read_answer(question, &help, |answer| {
+        parse_excepted_lines(answer, &lines)
+    })?;
 
     for proposal in plain {
-        proposal.answer(!exceptions.contains(&proposal.line));
+        proposal.apply_answer(!exceptions.contains(&proposal.line));
     }
     Ok(())
 }
 
 /// Parses an answer into those of the `lines` whose jobs keep running on every host.
-fn exceptions(answer: &str, lines: &[usize]) -> Option<Vec<usize>> {
+fn parse_excepted_lines(answer: &str, lines: &[usize]) -> Option<Vec<usize>> {
     if "one".starts_with(answer) {
         return Some(Vec::new());
     }
@@ -61,12 +67,15 @@ mod tests {
     #[test]
     fn an_answer_names_exceptions_or_is_asked_for_again() {
         let lines = [2, 3, 5, 8];
-        assert_eq!(exceptions("", &lines), Some(vec![]));
-        assert_eq!(exceptions("e", &lines), Some(lines.to_vec()));
-        assert_eq!(exceptions("skip", &lines), Some(lines.to_vec()));
-        assert_eq!(exceptions("8, 2-5", &lines), Some(vec![8, 2, 3, 5]));
+        assert_eq!(parse_excepted_lines("", &lines), Some(vec![]));
+        assert_eq!(parse_excepted_lines("e", &lines), Some(lines.to_vec()));
+        assert_eq!(parse_excepted_lines("skip", &lines), Some(lines.to_vec()));
+        assert_eq!(
+            parse_excepted_lines("8, 2-5", &lines),
+            Some(vec![8, 2, 3, 5])
+        );
         for slip in ["1", "4", "2-4", "3-2", "no", "one 2", "2.3"] {
-            assert_eq!(exceptions(slip, &lines), None, "{slip}");
+            assert_eq!(parse_excepted_lines(slip, &lines), None, "{slip}");
         }
     }
 }

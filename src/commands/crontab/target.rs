@@ -31,7 +31,7 @@ pub(super) enum Target<'a> {
 impl Target<'_> {
     pub(super) fn read(self) -> Result<Vec<u8>, ConfigError> {
         match self {
-            Self::Own => crontab("-l", Stdio::null()),
+            Self::Own => run_crontab_program("-l", Stdio::null()),
             Self::File(path) => read_file(path).map_err(|error| {
                 ConfigError::Config(format!("cannot read {}: {error}", path.display()))
             }),
@@ -54,7 +54,7 @@ impl Target<'_> {
     }
 
     /// Returns the message to print once the crontab is replaced.
-    pub(super) fn outcome(self) -> String {
+    pub(super) fn success_message(self) -> String {
         match self {
             Self::Own => "the crontab is installed".to_owned(),
             Self::File(path) => format!("{} is rewritten", path.display()),
@@ -66,10 +66,10 @@ impl Target<'_> {
         match self {
             Self::Own => {
                 // Not a pipe: if dblock died while it wrote to one, half a crontab would be installed.
-                let file = in_memory(text).map_err(|error| {
+                let file = memory_file_with(text).map_err(|error| {
                     ConfigError::Config(format!("cannot create a file: {error}"))
                 })?;
-                crontab("-", file.into()).map(drop)
+                run_crontab_program("-", file.into()).map(drop)
             }
             Self::File(path) => replace_file(path, text).map_err(|error| {
                 ConfigError::Config(format!("cannot replace {}: {error}", path.display()))
@@ -84,8 +84,8 @@ fn may_replace(path: &Path) -> bool {
     may_keep_owner && access(directory, AccessFlags::W_OK).is_ok()
 }
 
-fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
-    let output = child::call("crontab", &[argument], input).map_err(|error| {
+fn run_crontab_program(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
+    let output = child::run_to_completion("crontab", &[argument], input).map_err(|error| {
         ConfigError::Config(format!(
             "cannot start crontab: {error}; install cron, or name a file"
         ))
@@ -120,7 +120,7 @@ fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     crate::system::files::read(path)
 }
 
-fn in_memory(text: &[u8]) -> io::Result<File> {
+fn memory_file_with(text: &[u8]) -> io::Result<File> {
     let mut file = File::from(memfd_create("crontab", MFdFlags::MFD_CLOEXEC)?);
     file.write_all(text)?;
     file.rewind()?;
@@ -190,7 +190,7 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
 }
 
 /// Backs up the caller's crontab, unless an identical backup exists. Returns the new backup's path.
-pub(super) fn keep_copy_of_own() -> Option<PathBuf> {
+pub(super) fn back_up_own_crontab() -> Option<PathBuf> {
     let text = Target::Own.read().ok().filter(|text| !text.is_empty())?;
     let name = config::claimant(&[], None).user;
     if has_backup(&name, &text) {

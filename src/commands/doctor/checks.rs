@@ -3,7 +3,7 @@
 //!
 //! This module must not depend on stores, the command line or the time of day.
 
-use crate::output::text::some_of;
+use crate::output::text::list_first_names;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::commands::trial::Trial;
 use crate::health::{Diagnosis, mismatch};
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
-use crate::output::text::plain;
+use crate::output::text::sanitize;
 use crate::schedule::ScheduleState;
-use crate::store::{Finding, JOBS, ORIGIN, Severity};
+use crate::store::{Finding, JOBS_CHECK, ORIGIN_CHECK, Severity};
 use crate::system::moment::{HostTime, StoreTime};
 use crate::views::JOBS_LISTED;
 
@@ -32,7 +32,10 @@ impl Offset {
     pub(super) fn between(before: HostTime, server: StoreTime, after: HostTime) -> Self {
         let half = after.millis_after(before) / 2;
         Self {
-            ahead: before.plus_millis(half).ahead_of(server).saturating_neg(),
+            ahead: before
+                .plus_millis(half)
+                .millis_ahead_of(server)
+                .saturating_neg(),
             // The readings are rounded to milliseconds.
             uncertainty: half + 1,
         }
@@ -40,7 +43,7 @@ impl Offset {
 }
 
 /// Checks that the writable hosts, each given with its cluster, form one cluster.
-pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
+pub(super) fn check_writers_form_one_cluster(hosts: &[(String, String)]) -> Option<Finding> {
     let (_, first) = hosts.first()?;
     if hosts.iter().all(|(_, cluster)| cluster == first) {
         return None;
@@ -59,8 +62,10 @@ pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
 }
 
 /// Checks that all hosts, including standbys, are copies of one database.
-pub(super) fn origins(findings: &[Finding]) -> Option<Finding> {
-    let mut origins = findings.iter().filter(|finding| finding.check == ORIGIN);
+pub(super) fn check_same_origin(findings: &[Finding]) -> Option<Finding> {
+    let mut origins = findings
+        .iter()
+        .filter(|finding| finding.check == ORIGIN_CHECK);
     let first = origins.next()?;
     let stranger = origins.find(|other| other.seen != first.seen)?;
 
@@ -76,10 +81,10 @@ pub(super) fn origins(findings: &[Finding]) -> Option<Finding> {
 }
 
 /// The largest harmless clock offset, in milliseconds.
-const OFFSET: i64 = 1000;
+const HARMLESS_OFFSET_MILLIS: i64 = 1000;
 
 /// Compares a server's clock with this host's.
-pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
+pub(super) fn check_clock_offset(offset: Offset, ttl: Ttl) -> Finding {
     let Offset { ahead, uncertainty } = offset;
     let observed = format!(
         "the server's clock is {} ms {} this host's (± {uncertainty} ms)",
@@ -88,7 +93,7 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
     );
 
     let tenth_of_ttl = i64::try_from(ttl.get().as_millis() / 10).unwrap_or(i64::MAX);
-    if ahead.abs() - uncertainty > OFFSET.min(tenth_of_ttl) {
+    if ahead.abs() - uncertainty > HARMLESS_OFFSET_MILLIS.min(tenth_of_ttl) {
         Finding::warning(
             "clock",
             observed,
@@ -102,12 +107,12 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
 }
 
 /// Compares the clocks of hosts that may take over from each other.
-pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
+pub(super) fn check_clocks_agree(offsets: &[Offset]) -> Option<Finding> {
     let most_ahead = offsets.iter().map(|offset| offset.ahead).max()?;
     let least_ahead = offsets.iter().map(|offset| offset.ahead).min()?;
     let apart = most_ahead - least_ahead;
     let uncertainty = offsets.iter().map(|offset| offset.uncertainty).max()? * 2;
-    if apart - uncertainty <= OFFSET {
+    if apart - uncertainty <= HARMLESS_OFFSET_MILLIS {
         return None;
     }
 
@@ -133,18 +138,18 @@ pub(super) struct Timing<'a> {
 
 /// Returns how long a holder with this TTL waits for an answer.
 pub(super) fn call_limit(ttl: Ttl) -> Duration {
-    Timeline::fitting(ttl, None).call_limit()
+    Timeline::new_or_default(ttl, None).call_timeout()
 }
 
 /// Checks that the server is fast enough for this TTL.
-pub(super) fn latency(trial: Trial, ttl: Ttl) -> Finding {
+pub(super) fn check_latency(trial: Trial, ttl: Ttl) -> Finding {
     let limit = call_limit(ttl);
     let slowest = trial.slowest_call();
     let observed = format!(
         "acquired in {}, renewed in {}, released in {}; with a TTL of {} the limit per call is {}",
-        millis(trial.acquire),
-        millis(trial.renew),
-        millis(trial.release),
+        format_millis(trial.acquire),
+        format_millis(trial.renew),
+        format_millis(trial.release),
         humantime::format_duration(ttl.get()),
         humantime::format_duration(limit),
     );
@@ -163,7 +168,11 @@ pub(super) fn latency(trial: Trial, ttl: Ttl) -> Finding {
 
 /// Returns the ways in which a server is too slow although [`latency`] has not failed it. Only a slow
 /// login is a failure: scripts rely on the exit status, which has never depended on the others.
-pub(super) fn too_slow(login: Duration, trial: Option<Trial>, timing: Timing<'_>) -> Vec<Finding> {
+pub(super) fn slowness_findings(
+    login: Duration,
+    trial: Option<Trial>,
+    timing: Timing<'_>,
+) -> Vec<Finding> {
     // The time may be the command's, and a holder does not wait long for that.
     let login_of_holder = if timing.has_password_command {
         Duration::ZERO
@@ -171,49 +180,55 @@ pub(super) fn too_slow(login: Duration, trial: Option<Trial>, timing: Timing<'_>
         login
     };
 
-    let mut findings = Vec::from_iter(slow_login(login_of_holder, timing.ttl));
+    let mut findings = Vec::from_iter(check_login_time(login_of_holder, timing.ttl));
     if let Some((ttl, origin)) = timing.ttl_setting
         && *ttl < timing.ttl
     {
-        findings.extend(short_ttl_setting(login_of_holder, trial, *ttl, origin));
+        findings.extend(check_ttl_setting(login_of_holder, trial, *ttl, origin));
     }
     if let Some(trial) = trial {
-        findings.extend(slow_grant(login + trial.acquire, timing.connect_timeout));
+        findings.extend(check_grant_time(
+            login + trial.acquire,
+            timing.connect_timeout,
+        ));
     }
     findings
 }
 
 /// Checks a `ttl` of the configuration file by the same rules as `--ttl`.
-fn short_ttl_setting(
+fn check_ttl_setting(
     login: Duration,
     trial: Option<Trial>,
     ttl: Ttl,
     origin: &str,
 ) -> Option<Finding> {
-    let (what, length, why) = match trial.map(|trial| (trial, latency(trial, ttl))) {
+    let (what, duration, why) = match trial.map(|trial| (trial, check_latency(trial, ttl))) {
         Some((trial, finding)) if finding.severity != Severity::Ok => {
             ("call", trial.slowest_call(), finding.why)
         }
-        _ => ("login", login, slow_login(login, ttl)?.why),
+        _ => ("login", login, check_login_time(login, ttl)?.why),
     };
 
     let observed = format!(
         "{origin}: a ttl of {} allows {} for a {what}, and one took {}",
         humantime::format_duration(ttl.get()),
         humantime::format_duration(call_limit(ttl)),
-        millis(length),
+        format_millis(duration),
     );
     let remedy = format!("raise that ttl to at least ten times the duration of a {what}");
     Some(Finding::warning("latency", observed, why, remedy))
 }
 
 /// Checks that a run gets its lease in time. Its connect timeout covers the login and the first answer.
-fn slow_grant(grant: Duration, connect_timeout: Duration) -> Option<Finding> {
+fn check_grant_time(grant: Duration, connect_timeout: Duration) -> Option<Finding> {
     if grant < connect_timeout {
         return None;
     }
 
-    let (grant, limit) = (millis(grant), humantime::format_duration(connect_timeout));
+    let (grant, limit) = (
+        format_millis(grant),
+        humantime::format_duration(connect_timeout),
+    );
     Some(Finding::warning(
         "latency",
         format!("a login and a grant took {grant} together, and connect-timeout is {limit}"),
@@ -223,13 +238,13 @@ fn slow_grant(grant: Duration, connect_timeout: Duration) -> Option<Finding> {
 }
 
 /// Checks that a holder which has lost its connection can log in again in time.
-fn slow_login(login: Duration, ttl: Ttl) -> Option<Finding> {
+fn check_login_time(login: Duration, ttl: Ttl) -> Option<Finding> {
     let limit = call_limit(ttl);
     if login < limit {
         return None;
     }
 
-    let (login, limit) = (millis(login), humantime::format_duration(limit));
+    let (login, limit) = (format_millis(login), humantime::format_duration(limit));
     Some(Finding::failure(
         "latency",
         format!("the server answers slowly: logging in took {login}, and the limit is {limit}"),
@@ -238,12 +253,12 @@ fn slow_login(login: Duration, ttl: Ttl) -> Option<Finding> {
     ))
 }
 
-fn millis(length: Duration) -> String {
-    format!("{:.1} ms", length.as_secs_f64() * 1000.0)
+fn format_millis(duration: Duration) -> String {
+    format!("{:.1} ms", duration.as_secs_f64() * 1000.0)
 }
 
 /// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
-pub(super) fn slow_trial(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
+pub(super) fn explain_slow_trial(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
     let late = "if leases are not renewed in time, jobs are stopped";
     let (observed, why, remedy) = match blockers {
         [] if !has_tables => (
@@ -266,7 +281,7 @@ pub(super) fn slow_trial(blockers: &[String], failure: &str, has_tables: bool) -
     Finding::failure("blocked", observed, why, remedy)
 }
 
-pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
+pub(super) fn check_encryption(to: &str, encrypted: bool) -> Finding {
     // A path, or an address of this host.
     let is_local = to.starts_with('/') || to.starts_with("127.") || to.starts_with("[::1]");
     match (encrypted, is_local) {
@@ -282,17 +297,22 @@ pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
 }
 
 /// Reports keys in trouble. They are warnings, because the locks work.
-pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
+pub(super) fn troubled_job_warnings(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     let why = "the locks work, but a job is not completing";
     let mut findings = Vec::new();
     for (key, diagnosis) in troubles.iter().take(JOBS_LISTED) {
         let observed = format!("{key}: {diagnosis}");
-        findings.push(Finding::warning(JOBS, observed, why, remedy(diagnosis)));
+        findings.push(Finding::warning(
+            JOBS_CHECK,
+            observed,
+            why,
+            remedy(diagnosis),
+        ));
     }
 
     if troubles.len() > JOBS_LISTED {
         let observed = format!("{} more with problems", troubles.len() - JOBS_LISTED);
-        findings.push(Finding::warning(JOBS, observed, why, "dblock status"));
+        findings.push(Finding::warning(JOBS_CHECK, observed, why, "dblock status"));
     }
     findings
 }
@@ -309,7 +329,7 @@ fn remedy(diagnosis: &Diagnosis) -> String {
 }
 
 /// Warns about data that could not be read. Otherwise the report would imply that all jobs are healthy.
-pub(super) fn unread_jobs(gap: &str) -> Finding {
+pub(super) fn unread_jobs_warning(gap: &str) -> Finding {
     Finding::warning(
         "examination",
         format!("cannot read {gap}"),
@@ -319,20 +339,20 @@ pub(super) fn unread_jobs(gap: &str) -> Finding {
 }
 
 /// Reports suspected mismatches as notes rather than warnings, because the setup may well be correct.
-pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
+pub(super) fn suspicion_notes(schedules: &[ScheduleState]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for schedule in schedules {
         if let Some(suspicion) = schedule.advice().suspicion() {
-            let (problem, step) = mismatch::suspicion(suspicion);
+            let (problem, step) = mismatch::describe_suspicion(suspicion);
             let text = format!("{}: {problem}; {step}", schedule.job.key());
-            findings.push(Finding::fine(JOBS, plain(&text)));
+            findings.push(Finding::fine(JOBS_CHECK, sanitize(&text)));
         }
     }
     findings
 }
 
 /// Returns a warning for each preferred host that does not run its jobs.
-pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
+pub(super) fn absent_preferred_host_warnings(schedules: &[ScheduleState]) -> Vec<Finding> {
     let mut keys_by_host: BTreeMap<&str, Vec<&Key>> = BTreeMap::new();
     for schedule in schedules {
         if let Some(absent) = schedule.advice().absent_favourite() {
@@ -347,9 +367,9 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
     for (host, keys) in keys_by_host {
         findings.push(Finding::warning(
             "prefer",
-            plain(&format!(
+            sanitize(&format!(
                 "{host} is preferred, but has not been running {}",
-                some_of(&keys)
+                list_first_names(&keys)
             )),
             "a job may not find the files that another job left on a different host",
             "if that host is up, check for a typo: compare the name with what hostname(1) prints there; \
@@ -370,7 +390,7 @@ mod tests {
     #[test]
     fn clock_check_allows_for_latency() {
         let severity = |ahead, uncertainty, seconds| {
-            clock(Offset { ahead, uncertainty }, ttl(seconds)).severity
+            check_clock_offset(Offset { ahead, uncertainty }, ttl(seconds)).severity
         };
         assert_eq!(severity(900, 5, 30), Severity::Ok);
         assert_eq!(severity(1200, 5, 30), Severity::Warning);
@@ -388,10 +408,10 @@ mod tests {
             ahead,
             uncertainty: 10,
         };
-        assert_eq!(clocks(&[at(5000)]), None);
-        assert_eq!(clocks(&[at(5000), at(5900)]), None);
-        assert!(clocks(&[at(-600), at(0), at(600)]).is_some());
-        assert_eq!(clocks(&[]), None);
+        assert_eq!(check_clocks_agree(&[at(5000)]), None);
+        assert_eq!(check_clocks_agree(&[at(5000), at(5900)]), None);
+        assert!(check_clocks_agree(&[at(-600), at(0), at(600)]).is_some());
+        assert_eq!(check_clocks_agree(&[]), None);
     }
 
     #[test]
@@ -402,10 +422,10 @@ mod tests {
                 .map(|(cluster, host)| (host.into(), (*cluster).into()))
                 .collect()
         };
-        assert_eq!(writers(&[]), None);
-        assert_eq!(writers(&hosts(&["a"])), None);
-        assert_eq!(writers(&hosts(&["a", "a"])), None);
-        let finding = writers(&hosts(&["a", "b"])).expect("two servers");
+        assert_eq!(check_writers_form_one_cluster(&[]), None);
+        assert_eq!(check_writers_form_one_cluster(&hosts(&["a"])), None);
+        assert_eq!(check_writers_form_one_cluster(&hosts(&["a", "a"])), None);
+        let finding = check_writers_form_one_cluster(&hosts(&["a", "b"])).expect("two servers");
         assert_eq!(finding.severity, Severity::Failure);
         assert!(finding.seen.contains("db1, db2"), "{}", finding.seen);
     }
@@ -419,7 +439,7 @@ mod tests {
                 renew: Duration::ZERO,
                 release: Duration::ZERO,
             };
-            latency(trial, ttl(seconds)).severity
+            check_latency(trial, ttl(seconds)).severity
         };
         assert_eq!(severity(100, 2), Severity::Ok);
         assert_eq!(severity(400, 2), Severity::Warning);
@@ -445,7 +465,7 @@ mod tests {
             release: call,
         };
 
-        let findings = too_slow(login, Some(trial), timing);
+        let findings = slowness_findings(login, Some(trial), timing);
         assert!(findings.iter().all(|it| it.severity == Severity::Warning));
         findings.into_iter().map(|finding| finding.seen).collect()
     }
@@ -492,12 +512,18 @@ mod tests {
 
     #[test]
     fn plain_text_is_fine_on_this_host() {
-        assert_eq!(encryption("/run/s", false).severity, Severity::Ok);
-        assert_eq!(encryption("127.0.0.1:3306", false).severity, Severity::Ok);
+        assert_eq!(check_encryption("/run/s", false).severity, Severity::Ok);
         assert_eq!(
-            encryption("10.0.0.1:3306", false).severity,
+            check_encryption("127.0.0.1:3306", false).severity,
+            Severity::Ok
+        );
+        assert_eq!(
+            check_encryption("10.0.0.1:3306", false).severity,
             Severity::Warning
         );
-        assert_eq!(encryption("10.0.0.1:3306", true).severity, Severity::Ok);
+        assert_eq!(
+            check_encryption("10.0.0.1:3306", true).severity,
+            Severity::Ok
+        );
     }
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 
 use super::checks::{self, Offset, Timing};
-use crate::commands::probe::in_background;
-use crate::commands::trial::{Trial, trial, unavailable};
+use crate::commands::probe::call_in_background;
+use crate::commands::trial::{Trial, run_trial, unavailable};
 use crate::lock::Ttl;
 use crate::store::{
-    CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE, phrases,
+    CLUSTER, Endpoint, Finding, Limits, REPLICA_CHECK, Severity, Store, StoreError, WRITABLE,
+    phrases,
 };
 use crate::system::clock;
 use crate::system::guides::guide;
@@ -20,7 +21,7 @@ use crate::system::moment::StoreTime;
 const READINGS: u32 = 5;
 
 /// A trial that takes longer than this may be blocked by another session.
-const SUSPICIOUS: Duration = Duration::from_millis(500);
+const SLOW_TRIAL: Duration = Duration::from_millis(500);
 
 /// The check that reports an examination which has ended with an error.
 const EXAMINATION: &str = "examination";
@@ -42,12 +43,14 @@ pub(super) struct HostFindings {
 
 impl HostFindings {
     pub(super) fn is_examined(&self) -> bool {
-        self.findings.iter().all(|it| it.check != EXAMINATION)
+        self.findings
+            .iter()
+            .all(|finding| finding.check != EXAMINATION)
     }
 
     /// Keeps a host out of the test and the comparison of writers. For a host that could not be
     /// examined, dblock does not know whether it is the primary.
-    pub(super) fn leave_out(&mut self) {
+    pub(super) fn exclude_from_tests(&mut self) {
         self.store = None;
         self.writer = None;
     }
@@ -69,7 +72,9 @@ impl HostFindings {
     }
 
     fn is_replica(&self) -> bool {
-        self.findings.iter().any(|it| it.check == REPLICA)
+        self.findings
+            .iter()
+            .any(|finding| finding.check == REPLICA_CHECK)
     }
 
     /// Tests the host with a lease, unless it is a replica: a write can stop its replication.
@@ -82,13 +87,15 @@ impl HostFindings {
         if let Some(store) = self.store.take()
             && !self.is_replica()
         {
-            let (mut findings, trial) = watched_trial(store, endpoint, limits, timing.ttl)?;
+            let (mut findings, trial) = run_trial_with_probe(store, endpoint, limits, timing.ttl)?;
             let first = self.login.unwrap_or_default();
-            if findings.iter().all(|it| it.severity != Severity::Failure)
-                && !checks::too_slow(first, trial, timing).is_empty()
+            if findings
+                .iter()
+                .all(|finding| finding.severity != Severity::Failure)
+                && !checks::slowness_findings(first, trial, timing).is_empty()
             {
-                let login = faster_login(first, endpoint, limits);
-                findings.extend(checks::too_slow(login, trial, timing));
+                let login = faster_of_two_logins(first, endpoint, limits);
+                findings.extend(checks::slowness_findings(login, trial, timing));
             }
 
             for finding in findings {
@@ -114,7 +121,7 @@ impl HostFindings {
 }
 
 /// Examines one host, and writes nothing. Returns an error only if it cannot be reached.
-pub(super) fn visit(
+pub(super) fn examine_host(
     name: &str,
     endpoint: &dyn Endpoint,
     limits: Limits,
@@ -127,7 +134,7 @@ pub(super) fn visit(
     };
 
     let mut is_usable = true;
-    match examine(&mut *store, ttl, &mut host) {
+    match examine_store(&mut *store, ttl, &mut host) {
         Ok(()) => {}
         Err(error @ (StoreError::Denied(_) | StoreError::Schema(_))) => {
             host.findings.push(Finding::failure(
@@ -164,7 +171,11 @@ pub(super) fn visit(
 }
 
 /// Returns the `sql` advice for a store with tables and privileges, and `other` for any other store.
-fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'static str {
+fn advice_by_store_kind(
+    endpoint: &dyn Endpoint,
+    sql: &'static str,
+    other: &'static str,
+) -> &'static str {
     if endpoint.offers().schema.is_some() {
         sql
     } else {
@@ -176,7 +187,7 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
     if phrases::is_locked_account(error) {
         return "first check that the URL is still current: see 'dblock config show'";
     }
-    advice(
+    advice_by_store_kind(
         endpoint,
         "check the password, and see 'dblock config show' for the account; if it lacks \
          privileges, an administrator has to run the statements of 'dblock init --print-sql'; \
@@ -185,7 +196,11 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
     )
 }
 
-fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(), StoreError> {
+fn examine_store(
+    store: &mut dyn Store,
+    ttl: Ttl,
+    host: &mut HostFindings,
+) -> Result<(), StoreError> {
     let begun_at = clock::now();
     let mut offsets = Vec::new();
     // One extra, because the first reading includes the login.
@@ -203,13 +218,13 @@ fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(
     }
 
     if let Some(connected) = store.take_connected() {
-        let finding = checks::encryption(&connected.to, connected.encrypted);
+        let finding = checks::check_encryption(&connected.to, connected.encrypted);
         host.findings.push(finding);
     }
 
     host.offset = offsets.into_iter().min_by_key(|offset| offset.uncertainty);
     if let Some(offset) = host.offset {
-        host.findings.push(checks::clock(offset, ttl));
+        host.findings.push(checks::check_clock_offset(offset, ttl));
     }
 
     host.findings.extend(store.examine()?);
@@ -218,7 +233,7 @@ fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(
 
 /// Logs in again, and returns the shorter of the two times. The first login may have woken a paused
 /// server, which a running job keeps awake.
-fn faster_login(first: Duration, endpoint: &dyn Endpoint, limits: Limits) -> Duration {
+fn faster_of_two_logins(first: Duration, endpoint: &dyn Endpoint, limits: Limits) -> Duration {
     let mut store = endpoint.open(limits);
     let begun_at = clock::now();
     match store.time() {
@@ -228,13 +243,13 @@ fn faster_login(first: Duration, endpoint: &dyn Endpoint, limits: Limits) -> Dur
 }
 
 /// Runs the trial. While it is slow, a second connection looks for a blocking session.
-fn watched_trial(
+fn run_trial_with_probe(
     store: Box<dyn Store>,
     endpoint: &dyn Endpoint,
     limits: Limits,
     ttl: Ttl,
 ) -> Result<(Vec<Finding>, Option<Trial>), Error> {
-    let result = in_background(store, trial).context("cannot start a thread")?;
+    let result = call_in_background(store, run_trial).context("cannot start a thread")?;
     let mut watcher = endpoint.open(limits);
 
     let mut is_slow = false;
@@ -242,7 +257,7 @@ fn watched_trial(
     let mut failure = String::new();
     // The store limits each call of the trial.
     let outcome = loop {
-        match result.recv_timeout(SUSPICIOUS) {
+        match result.recv_timeout(SLOW_TRIAL) {
             Ok(outcome) => break outcome,
             Err(RecvTimeoutError::Disconnected) => break Err(unavailable("the thread died")),
             Err(RecvTimeoutError::Timeout) => is_slow = true,
@@ -264,10 +279,10 @@ fn watched_trial(
     let mut findings = Vec::new();
     if is_slow && (is_too_slow || !blockers.is_empty()) {
         let has_tables = endpoint.offers().schema.is_some();
-        findings.push(checks::slow_trial(&blockers, &failure, has_tables));
+        findings.push(checks::explain_slow_trial(&blockers, &failure, has_tables));
     }
     match &outcome {
-        Ok(Some(trial)) => findings.push(checks::latency(*trial, ttl)),
+        Ok(Some(trial)) => findings.push(checks::check_latency(*trial, ttl)),
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server has just started or may have lost data, and isn't granting leases yet",
@@ -278,7 +293,7 @@ fn watched_trial(
             "trial",
             without_statements(error),
             "a lease could not be acquired, renewed and released",
-            advice(
+            advice_by_store_kind(
                 endpoint,
                 "see the other findings;\n\
                  'dblock init --print-sql' prints the tables and the privileges",

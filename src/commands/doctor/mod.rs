@@ -8,9 +8,9 @@ mod trial_job;
 use anyhow::Error;
 
 use self::checks::Timing;
-use self::host::{HostFindings, visit};
+use self::host::{HostFindings, examine_host};
 use super::crontab::machine::Machine;
-use super::destination::screen;
+use super::destination::stdout_screen;
 use super::listing::{RowFilter, read_overview};
 use super::session::Session;
 use super::trial;
@@ -20,24 +20,24 @@ use crate::durations::FOREVER;
 use crate::exit::{Exit, Status};
 use crate::health::Overview;
 use crate::output;
-use crate::store::{Finding, GROWTH, Severity, TRIMMING};
+use crate::store::{Finding, GROWTH_CHECK, Severity, TRIMMING_CHECK};
 use crate::views;
 
 pub(super) fn doctor(session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     let console = session.console;
-    let hiding = settings::hiding(session.sources.file()?.path());
+    let hiding = settings::hidden_system_file_note(session.sources.file()?.path());
 
     // There is no table if the file names no store, or one that is gone. The hidden file may have the right one.
-    let result = examine(session, args);
+    let result = examine_and_report(session, args);
     if let (Err(_), Some(hiding)) = (&result, hiding) {
         console.notice(&format_args!("the settings were {hiding}"));
     }
     result
 }
 
-fn examine(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
+fn examine_and_report(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     // Run the test job first, because it forks, and no thread may exist yet.
-    let this_host = trial_job::finding();
+    let this_host = trial_job::check_guard();
 
     let ttl_setting = session.sources.file()?.shortest_ttl();
     let settings = session.settings()?;
@@ -47,7 +47,7 @@ fn examine(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
         connect_timeout: settings.connect_timeout,
         has_password_command: settings.password_command.is_some(),
     };
-    let hosts = Hosts::visit_all(settings, timing)?;
+    let hosts = Hosts::examine_all(settings, timing)?;
     let has_several_hosts = hosts.are_several();
     let mut findings = hosts.into_findings(settings);
     let about_settings = settings::findings(&session.sources)?;
@@ -59,11 +59,11 @@ fn examine(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     };
     let mut others = vec![this_host];
     if let Some(unread) = &jobs.unread {
-        others.push(checks::unread_jobs(unread));
+        others.push(checks::unread_jobs_warning(unread));
     }
-    others.extend(checks::jobs(&jobs.troubles()));
-    others.extend(checks::suspicions(&jobs.schedules));
-    others.extend(checks::absent_favourites(&jobs.schedules));
+    others.extend(checks::troubled_job_warnings(&jobs.troubles()));
+    others.extend(checks::suspicion_notes(&jobs.schedules));
+    others.extend(checks::absent_preferred_host_warnings(&jobs.schedules));
     others.extend(crontab_findings(args, &about_settings));
     others.extend(about_settings);
 
@@ -79,9 +79,9 @@ fn examine(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     }
 
     let text = if args.json {
-        output::json(&findings)?
+        output::pretty_json(&findings)?
     } else {
-        views::findings(&findings, &jobs, screen())
+        views::render_findings(&findings, &jobs, stdout_screen())
     };
     output::print(&text)?;
     Ok(if has_failure(&findings) {
@@ -92,7 +92,9 @@ fn examine(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
 }
 
 fn has_failure(findings: &[Finding]) -> bool {
-    findings.iter().any(|it| it.severity == Severity::Failure)
+    findings
+        .iter()
+        .any(|finding| finding.severity == Severity::Failure)
 }
 
 /// The results of visiting every host of the store.
@@ -104,7 +106,7 @@ struct Hosts {
 
 impl Hosts {
     /// Returns an error only if no host can be reached.
-    fn visit_all(settings: &Settings, timing: Timing<'_>) -> Result<Self, Error> {
+    fn examine_all(settings: &Settings, timing: Timing<'_>) -> Result<Self, Error> {
         let limits = trial::limits(settings);
         let store = &*settings.endpoint;
         let listed = store.hosts();
@@ -121,10 +123,10 @@ impl Hosts {
         let mut endpoints = Vec::new();
         let mut unreached = Vec::new();
         for (name, endpoint) in hosts {
-            match visit(&name, endpoint, limits, timing.ttl) {
+            match examine_host(&name, endpoint, limits, timing.ttl) {
                 Ok(mut host) => {
                     if are_several && !host.is_examined() {
-                        host.leave_out();
+                        host.exclude_from_tests();
                     }
                     reached.push(host);
                     endpoints.push(endpoint);
@@ -185,15 +187,15 @@ impl Hosts {
             findings.push(Finding { host, ..warning });
         }
 
-        if settings.history_keep.for_runs() == FOREVER {
-            findings.retain(|finding| ![GROWTH, TRIMMING].contains(&finding.check));
+        if settings.history_keep.max_age_for_runs() == FOREVER {
+            findings.retain(|finding| ![GROWTH_CHECK, TRIMMING_CHECK].contains(&finding.check));
         } else if settings.history_keep == HistoryKeep::Unset {
-            findings.retain(|finding| finding.check != TRIMMING);
+            findings.retain(|finding| finding.check != TRIMMING_CHECK);
         }
 
-        findings.extend(checks::clocks(&offsets));
-        findings.extend(checks::writers(&writers));
-        findings.extend(checks::origins(&findings));
+        findings.extend(checks::check_clocks_agree(&offsets));
+        findings.extend(checks::check_writers_form_one_cluster(&writers));
+        findings.extend(checks::check_same_origin(&findings));
         findings
     }
 }
@@ -202,7 +204,7 @@ impl Hosts {
 /// without `read_only`, which MySQL does not show to an ordinary account.
 fn may_hide_a_replica(hosts: &[HostFindings]) -> bool {
     let writers = Vec::from_iter(hosts.iter().filter_map(|host| host.writer.clone()));
-    checks::writers(&writers).is_some()
+    checks::check_writers_form_one_cluster(&writers).is_some()
 }
 
 fn read_jobs(session: Session) -> Result<Overview, Error> {
@@ -220,7 +222,10 @@ fn read_jobs(session: Session) -> Result<Overview, Error> {
 fn crontab_findings(args: &DoctorArgs, known: &[Finding]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for problem in Machine::new(&args.store).check_own_crontab() {
-        if known.iter().any(|it| problem.text.ends_with(&it.seen)) {
+        if known
+            .iter()
+            .any(|finding| problem.text.ends_with(&finding.seen))
+        {
             continue;
         }
         findings.push(Finding::warning(

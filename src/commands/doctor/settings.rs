@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::commands::settings_check::refusals_for_all_keys;
+use crate::commands::settings_check::settings_errors_for_all_keys;
 use crate::config::{ConfigError, SYSTEM_FILE, Sources};
 use crate::store::Finding;
 use crate::system::shell::quote;
@@ -15,9 +15,9 @@ const SETTINGS: &str = "settings";
 pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
     let file = sources.file()?;
     let mut findings = Vec::from_iter(file_in_use(file.path()));
-    findings.extend(open_to_everybody(file.path()));
+    findings.extend(check_file_permissions(file.path()));
 
-    for why in refusals_for_all_keys(sources) {
+    for why in settings_errors_for_all_keys(sources) {
         findings.push(Finding::warning(
             SETTINGS,
             why,
@@ -33,12 +33,13 @@ fn file_in_use(path: &Path) -> Option<Finding> {
         return None;
     }
 
-    let seen = hiding(path).unwrap_or_else(|| format!("read from {}", path.display()));
+    let seen =
+        hidden_system_file_note(path).unwrap_or_else(|| format!("read from {}", path.display()));
     Some(Finding::fine(SETTINGS, seen))
 }
 
 /// Says that a file was read in place of the one for all users, if that exists too.
-pub(super) fn hiding(path: &Path) -> Option<String> {
+pub(super) fn hidden_system_file_note(path: &Path) -> Option<String> {
     let system_file = fs::canonicalize(SYSTEM_FILE).ok()?;
     if fs::canonicalize(path).ok()? == system_file {
         return None;
@@ -48,7 +49,7 @@ pub(super) fn hiding(path: &Path) -> Option<String> {
     Some(format!("read from {path}, so {SYSTEM_FILE} is ignored"))
 }
 
-fn open_to_everybody(path: &Path) -> Option<Finding> {
+fn check_file_permissions(path: &Path) -> Option<Finding> {
     // `--config /dev/null` is a way to have no settings.
     let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
     if metadata.permissions().mode() & 0o002 == 0 {

@@ -13,11 +13,11 @@ use crate::system::{clock, fork};
 const CHECK: &str = "guard";
 
 /// How long the test job may take, even on a very busy host.
-const LIMIT: Duration = Duration::from_secs(30);
+const JOB_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs the test job. Call this before any thread is started.
-pub(super) fn finding() -> Finding {
-    let Err(error) = run() else {
+pub(super) fn check_guard() -> Finding {
+    let Err(error) = run_test_job() else {
         return Finding::fine(CHECK, "a test job ran under its guard");
     };
 
@@ -31,12 +31,12 @@ pub(super) fn finding() -> Finding {
 const OTHER_REMEDY: &str =
     "check this user's limits (ulimit -a), and which system calls a sandbox allows";
 
-fn run() -> Result<(), Error> {
+fn run_test_job() -> Result<(), Error> {
     host::check_for_a_job()?;
-    host::lease_file()?;
+    host::create_lease_file()?;
 
     let mut guard = Guard::fork(|inherited| {
-        fork::release_streams();
+        fork::redirect_streams_to_null();
         // dblock itself is the only program that every host has.
         JobSpec {
             command: "/proc/self/exe".into(),
@@ -49,10 +49,10 @@ fn run() -> Result<(), Error> {
     })
     .context("cannot start the guard process")?;
     guard
-        .confirm_within(LIMIT)
+        .confirm_within(JOB_TIMEOUT)
         .context("cannot start the guard process")?;
 
-    let deadline = clock::now() + LIMIT;
+    let deadline = clock::now() + JOB_TIMEOUT;
     if guard.start(Vec::new(), deadline).is_err() {
         bail!(UnfitHost {
             problem: Guard::DIED_EARLY.to_owned(),

@@ -1,8 +1,8 @@
 //! What a forced release will do to each row, and how to tell the user beforehand. Pure.
 
-use crate::lock::{Claimant, Holder, Kind, State, Waiter, Who};
-use crate::output::sentences::{note, successor};
-use crate::output::{plain, rough};
+use crate::lock::{Claimant, Holder, HolderDisplay, Kind, State, Waiter};
+use crate::output::sentences::{describe_successor, note_suffix};
+use crate::output::{format_duration, sanitize};
 use crate::store::LockingSession;
 
 pub(super) fn has_job(row: &Holder) -> bool {
@@ -15,7 +15,7 @@ pub(super) fn must_wait(row: &Holder, now: bool) -> bool {
 }
 
 /// Returns the confirmation prompt, with the effect on each row. `waiters` are in order of arrival.
-pub(super) fn question(
+pub(super) fn confirmation_prompt(
     rows: &[Holder],
     mut waiters: Vec<Waiter>,
     blocks: &[Holder],
@@ -27,20 +27,24 @@ pub(super) fn question(
 
         let key = &row.grant.key;
         let first_waiter = waiters.extract_if(.., |waiter| waiter.key == *key).next();
-        let next = successor(key, blocks, first_waiter.as_ref());
+        let next = describe_successor(key, blocks, first_waiter.as_ref());
         if must_wait(row, now) {
             lines.extend(effects_of_revoking(row, &next));
         } else {
             lines.extend(effects_of_deleting(row, &next));
         }
 
-        let remark = if now { danger(row) } else { advice(row) };
+        let remark = if now {
+            running_job_warning(row)
+        } else {
+            advice_on_dead_holder(row)
+        };
         if let Some(remark) = remark {
             lines.push(remark);
         }
     }
 
-    let text: String = lines.iter().map(|line| plain(line) + "\n").collect();
+    let text: String = lines.iter().map(|line| sanitize(line) + "\n").collect();
     match rows {
         [row] => format!("{text}Release \"{}\"?", row.grant.key),
         rows => format!("{text}Release these {} locks?", rows.len()),
@@ -49,13 +53,16 @@ pub(super) fn question(
 
 fn heading(row: &Holder) -> String {
     let key = &row.grant.key;
-    let note = note(&row.claimant);
+    let note = note_suffix(&row.claimant);
     let state = match row.state {
-        State::Held | State::Revoked => format!("held for {}", rough(row.held)),
+        State::Held | State::Revoked => format!("held for {}", format_duration(row.held)),
         State::Expired => "expired".to_owned(),
-        _ => format!("ended, closed for another {}", rough(row.remaining)),
+        _ => format!(
+            "ended, closed for another {}",
+            format_duration(row.remaining)
+        ),
     };
-    format!("\"{key}\" of {}, {state}{note}", Who(row))
+    format!("\"{key}\" of {}, {state}{note}", HolderDisplay(row))
 }
 
 fn effects_of_revoking(row: &Holder, next: &str) -> [String; 2] {
@@ -66,7 +73,7 @@ fn effects_of_revoking(row: &Holder, next: &str) -> [String; 2] {
     };
 
     // At worst a full TTL, because the holder may renew before the user answers.
-    let ttl = rough(row.ttl);
+    let ttl = format_duration(row.ttl);
     let on_key = if has_missed_renewal(row) {
         format!("  frees the key within {ttl}; {next}")
     } else {
@@ -89,13 +96,13 @@ fn effects_of_deleting(row: &Holder, next: &str) -> Vec<String> {
 }
 
 /// Returns the warning against deleting the row of a running job.
-pub(super) fn danger(row: &Holder) -> Option<String> {
+pub(super) fn running_job_warning(row: &Holder) -> Option<String> {
     if !has_job(row) {
         return None;
     }
 
     let host = &row.claimant.host;
-    let left = rough(row.remaining);
+    let left = format_duration(row.remaining);
     Some(format!(
         "warning: the job on {host} may keep running for up to {left}, at the same time as the \
          next one"
@@ -103,30 +110,30 @@ pub(super) fn danger(row: &Holder) -> Option<String> {
 }
 
 /// Returns the warning that deleting a row has not freed its slot.
-pub(super) fn still_locked(row: &Holder, session: &LockingSession) -> String {
+pub(super) fn still_locked_warning(row: &Holder, session: &LockingSession) -> String {
     let LockingSession { id, show, end } = session;
     format!(
         "warning: session {id} on the database server still locks \"{}\", for up to {}; if {} is \
          dead, find that session with '{show}', and end it with '{end}'",
         row.grant.key,
-        rough(row.remaining),
+        format_duration(row.remaining),
         row.claimant.host
     )
 }
 
 /// A lease is renewed when a third of it has passed, so half of it is a sign of a dead holder.
 fn has_missed_renewal(row: &Holder) -> bool {
-    row.state == State::Held && row.silent() > row.ttl / 2
+    row.state == State::Held && row.time_since_renewal() > row.ttl / 2
 }
 
 /// Suggests `--now` if a holder may be dead.
-pub(super) fn advice(row: &Holder) -> Option<String> {
+pub(super) fn advice_on_dead_holder(row: &Holder) -> Option<String> {
     if !has_job(row) || !has_missed_renewal(row) {
         return None;
     }
     Some(format!(
         "{} has not renewed for {}; if it is dead, --now frees the key at once",
         row.claimant.host,
-        rough(row.silent())
+        format_duration(row.time_since_renewal())
     ))
 }

@@ -10,15 +10,20 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use self::effects::{advice, danger, has_job, must_wait, question, still_locked};
-use super::listing::{RowFilter, did_you_mean, each_row};
+use self::effects::{
+    advice_on_dead_holder, confirmation_prompt, has_job, must_wait, running_job_warning,
+    still_locked_warning,
+};
+use super::listing::{RowFilter, did_you_mean, for_each_row};
 use super::session::Session;
 use crate::cli::ForceReleaseArgs;
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
-use crate::lock::{Ending, Entry, Holder, Key, Revocation, State, Who};
-use crate::output::sentences::{at_host, identify, note, successor};
-use crate::output::{self, ProgressLine, on_key, plain, rough};
+use crate::lock::{Ending, Entry, Holder, HolderDisplay, Key, Revocation, State};
+use crate::output::sentences::{
+    describe_removed_lease, describe_successor, note_suffix, user_at_host,
+};
+use crate::output::{self, ProgressLine, command_for_key, format_duration, sanitize};
 use crate::store::{End, LockingSession, Released};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::{Interrupt, Sig};
@@ -36,30 +41,32 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
 
     let mut blocks = Vec::new();
     let mut rows = Vec::new();
-    each_row(&mut session, &filter(args.key()), |row| match row.state {
-        // A block is not a lease: 'dblock unblock' ends it.
-        State::Blocked => blocks.push(row),
-        _ if is_target(args, &row) => rows.push(row),
-        _ => {}
+    for_each_row(&mut session, &row_filter(args.key()), |row| {
+        match row.state {
+            // A block is not a lease: 'dblock unblock' ends it.
+            State::Blocked => blocks.push(row),
+            _ if is_target(args, &row) => rows.push(row),
+            _ => {}
+        }
     })?;
     if rows.is_empty() {
         let hint = match args.key() {
             Some(key) => did_you_mean(&mut session, key),
             None => String::new(),
         };
-        console.warn(&(nothing_to_release(args, &blocks) + &hint));
+        console.warn(&(nothing_to_release_message(args, &blocks) + &hint));
         return Ok(Status::NotHeld.into());
     }
 
     if !args.yes {
-        let waiters = session.optional(|store| store.waiters(args.key()))?;
-        if !output::confirm(&question(&rows, waiters, &blocks, args.now))? {
+        let waiters = session.ask_if_permitted(|store| store.waiters(args.key()))?;
+        if !output::confirm(&confirmation_prompt(&rows, waiters, &blocks, args.now))? {
             console.warn(&"nothing was released: not confirmed");
             return Ok(Status::Usage.into());
         }
     }
 
-    let by = at_host(&config::claimant(&[], None));
+    let by = user_at_host(&config::claimant(&[], None));
     let reason = args.reason.clone();
     let eviction = Eviction {
         session,
@@ -72,8 +79,8 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
     eviction.run(&rows)
 }
 
-fn filter(key: Option<&Key>) -> RowFilter {
-    RowFilter::of_keys(key.into_iter().cloned().collect())
+fn row_filter(key: Option<&Key>) -> RowFilter {
+    RowFilter::for_keys(key.into_iter().cloned().collect())
 }
 
 fn is_target(args: &ForceReleaseArgs, row: &Holder) -> bool {
@@ -130,12 +137,18 @@ impl Eviction<'_> {
             }
             let was_there = self.remove("removed", row)?;
             if !was_there {
-                console.warn(&format!("{} has released it in the meantime", Who(row)));
+                console.warn(&format!(
+                    "{} has released it in the meantime",
+                    HolderDisplay(row)
+                ));
             }
         }
 
         if self.args.yes {
-            for advice in stopping.iter().filter_map(|holder| advice(holder.row)) {
+            for advice in stopping
+                .iter()
+                .filter_map(|holder| advice_on_dead_holder(holder.row))
+            {
                 console.notice(&advice);
             }
         }
@@ -163,7 +176,7 @@ impl Eviction<'_> {
                 several => format!("{} holders", several.len()),
             };
             let longest_wait = stopping.iter().map(Awaited::time_left).max();
-            let left = rough(longest_wait.unwrap_or_default());
+            let left = format_duration(longest_wait.unwrap_or_default());
             let line = format!("free within {left}, waiting for {who} to notice and stop the job");
             self.progress.update(&line);
 
@@ -196,7 +209,7 @@ impl Eviction<'_> {
     /// Reads the rows again, and keeps the holders that have yet to stop.
     fn poll(&mut self, key: Option<&Key>, stopping: &mut Vec<Awaited<'_>>) -> Result<(), Error> {
         let mut rows = Vec::new();
-        each_row(&mut self.session, &filter(key), |row| {
+        for_each_row(&mut self.session, &row_filter(key), |row| {
             if stopping.iter().any(|holder| holder.row.grant == row.grant) {
                 rows.push(row);
             }
@@ -206,7 +219,7 @@ impl Eviction<'_> {
         for mut holder in std::mem::take(stopping) {
             let original = holder.row;
             let Some(row) = rows.iter().find(|row| row.grant == original.grant) else {
-                self.report("stopped", original, None);
+                self.report_freed("stopped", original, None);
                 continue;
             };
 
@@ -223,7 +236,7 @@ impl Eviction<'_> {
             let was_there = self.remove("expired", original)?;
             if !was_there {
                 // Its holder has released it since the poll.
-                self.report("stopped", original, None);
+                self.report_freed("stopped", original, None);
             }
         }
         Ok(())
@@ -248,15 +261,15 @@ impl Eviction<'_> {
         let locking_session = self.locking_session(row);
         let released = self
             .session
-            .give_back(&row.grant, End::Dropped, entry.as_ref())?;
+            .release_lease(&row.grant, End::Dropped, entry.as_ref())?;
         if released == Released::NotHeld {
             return Ok(false);
         }
 
-        self.report(word, row, locking_session.as_ref());
+        self.report_freed(word, row, locking_session.as_ref());
         if self.args.now
             && self.args.yes
-            && let Some(danger) = danger(row)
+            && let Some(danger) = running_job_warning(row)
         {
             self.session.console.warn(&danger);
         }
@@ -274,7 +287,7 @@ impl Eviction<'_> {
     }
 
     /// Prints that a lock is free: briefly for a person, in full for a log.
-    fn report(&mut self, word: &str, row: &Holder, locked_by: Option<&LockingSession>) {
+    fn report_freed(&mut self, word: &str, row: &Holder, locked_by: Option<&LockingSession>) {
         self.progress.clear();
         self.exit = Exit::SUCCESS;
 
@@ -284,31 +297,33 @@ impl Eviction<'_> {
         let mut line = match (is_brief, self.is_single) {
             (true, true) => word.to_owned(),
             (true, false) => format!("{word}: \"{key}\" on {}", row.claimant.host),
-            (false, _) => format!("{word}: {}", identify(row)),
+            (false, _) => format!("{word}: {}", describe_removed_lease(row)),
         };
         if is_brief
             && locked_by.is_none()
-            && let Ok(next) = self.who_is_next(row)
+            && let Ok(next) = self.describe_next_holder(row)
         {
             line += &format!("; {next}");
         }
 
         // The lock is free whether or not anybody reads this.
-        if let Err(error) = output::print(&(plain(&line) + "\n")) {
+        if let Err(error) = output::print(&(sanitize(&line) + "\n")) {
             console.warn(&format!(
                 "warning: released, but cannot print the result: {error}"
             ));
         }
         if let Some(session) = locked_by {
-            console.warn(&still_locked(row, session));
+            console.warn(&still_locked_warning(row, session));
         }
     }
 
     /// Describes what has become of a freed slot, such as "web-2 is running it now".
-    fn who_is_next(&mut self, freed: &Holder) -> Result<String, Error> {
+    fn describe_next_holder(&mut self, freed: &Holder) -> Result<String, Error> {
         let key = &freed.grant.key;
         // Read the waiters before the rows, so that a waiter that gets the key in between is not missed.
-        let waiters = self.session.optional(|store| store.waiters(Some(key)))?;
+        let waiters = self
+            .session
+            .ask_if_permitted(|store| store.waiters(Some(key)))?;
         let rows = self.session.rows(key)?;
 
         let new_holder = rows
@@ -319,12 +334,12 @@ impl Eviction<'_> {
             Some(new) => format!("{} holds it now", new.claimant.host),
             // A waiter named in the confirmation prompt may have run its job and exited by now.
             None if waiters.is_empty() && rows.is_empty() => "the lock is free".to_owned(),
-            None => successor(key, &rows, waiters.first()),
+            None => describe_successor(key, &rows, waiters.first()),
         })
     }
 }
 
-fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
+fn nothing_to_release_message(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
     let Some(key) = args.key() else {
         let host = args.host.as_deref().unwrap_or_default();
         return format!("no lock is held by {host}: nothing to release");
@@ -334,10 +349,10 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
         let until = if block.has_no_end() {
             String::new()
         } else {
-            format!(" until {}", output::after(block.remaining))
+            format!(" until {}", output::format_time_from_now(block.remaining))
         };
-        let note = note(&block.claimant);
-        let command = on_key("unblock", key);
+        let note = note_suffix(&block.claimant);
+        let command = command_for_key("unblock", key);
         return format!(
             "\"{key}\" is not held but blocked{until}{note}: '{command}' lifts the block"
         );

@@ -5,14 +5,14 @@ use std::collections::HashSet;
 
 use anyhow::Error;
 
-use super::reader::is_of_host;
+use super::reader::matches_host;
 use crate::cli::HistoryArgs;
-use crate::commands::destination::screen;
+use crate::commands::destination::stdout_screen;
 use crate::commands::listing::{self, FormerKeys, RowFilter};
 use crate::commands::session::Session;
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Query, State};
-use crate::output::{self, on_key};
+use crate::output::{self, command_for_key};
 use crate::system::clock;
 use crate::views::history as view;
 use crate::views::status::short_cards;
@@ -38,30 +38,30 @@ pub(super) fn footer(
     count: u32,
 ) -> Result<Footer, Error> {
     let mut text = if args.failed {
-        troubled_keys(session, query)?
+        describe_troubled_keys(session, query)?
     } else {
-        busy_keys(session, query)?
+        describe_busy_keys(session, query)?
     };
     let has_keys = !text.is_empty();
 
     if count == 0 {
-        text += &unknown_keys(session, query);
+        text += &unknown_key_hints(session, query);
     }
 
-    let suggests_chart = !args.failed && count >= WORTH_DRAWING && screen().is_some();
+    let suggests_chart = !args.failed && count >= WORTH_DRAWING && stdout_screen().is_some();
     if suggests_chart && let [key] = &query.keys[..] {
-        let command = on_key("history", key);
+        let command = command_for_key("history", key);
         text += &format!("'{command} --timeline' shows this as a chart\n");
     }
     Ok(Footer { text, has_keys })
 }
 
 /// Returns a "did you mean" line for each named key that is unknown but resembles a known key.
-fn unknown_keys(session: &mut Session, query: &Query) -> String {
+fn unknown_key_hints(session: &mut Session, query: &Query) -> String {
     let mut text = String::new();
     for key in query.keys.iter().take(FOOTER_KEYS_MAX) {
-        if let Some(near) = listing::near_key(session, key) {
-            text += &output::plain(&format!("{key}: never seen; did you mean {near}?"));
+        if let Some(near) = listing::suggestion_if_unknown(session, key) {
+            text += &output::sanitize(&format!("{key}: never seen; did you mean {near}?"));
             text.push('\n');
         }
     }
@@ -75,13 +75,13 @@ pub(super) fn is_shown(row: &Holder, query: &Query) -> bool {
     if has_ended && query.keys.is_empty() {
         return false;
     }
-    is_of_host(&row.claimant, query)
+    matches_host(&row.claimant, query)
 }
 
 /// Explains why nothing may have run lately. Returns lines for the first few keys.
-fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
+fn describe_busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     let mut overview = Overview::default();
-    listing::each_row(session, &RowFilter::of_keys(query.keys.clone()), |row| {
+    listing::for_each_row(session, &RowFilter::for_keys(query.keys.clone()), |row| {
         if is_shown(&row, query) && overview.rows.len() < CURRENT_ROWS_MAX {
             overview.rows.push(row);
         }
@@ -104,7 +104,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
 
     let mut text = String::new();
     for key in &listed {
-        if let Some(state) = view::current_state(key, &overview) {
+        if let Some(state) = view::describe_current_state(key, &overview) {
             text += &format!("{key}: {state}\n");
         }
     }
@@ -116,8 +116,8 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
 
 /// Returns the diagnoses of the keys that are named, busy or scheduled. The list is never
 /// truncated, because after an outage it shows which jobs to run again.
-fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
-    let mut filter = RowFilter::of_keys(query.keys.clone());
+fn describe_troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
+    let mut filter = RowFilter::for_keys(query.keys.clone());
     filter.former_keys = FormerKeys::None;
     let mut overview = listing::read_overview(session, &filter)?;
 
@@ -125,7 +125,7 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> 
         let keys_of_host: HashSet<&Key> = overview
             .rows
             .iter()
-            .filter(|row| is_of_host(&row.claimant, query))
+            .filter(|row| matches_host(&row.claimant, query))
             .map(|row| &row.grant.key)
             .collect();
         overview
@@ -133,6 +133,6 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> 
             .retain(|key, _| keys_of_host.contains(key));
     }
 
-    let cards = short_cards(&overview, screen());
+    let cards = short_cards(&overview, stdout_screen());
     Ok(cards.trim_start().to_owned())
 }

@@ -11,7 +11,7 @@ use anyhow::{Context, Error};
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
 use self::reader::{Matches, Scope};
-use super::destination::{replace, screen};
+use super::destination::{replace, stdout_screen};
 use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
@@ -27,13 +27,13 @@ use crate::views::{Details, HistoryRow, SkipsRow};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How late an entry may become visible, because a commit can be delayed.
-const LATE: Duration = Duration::from_secs(60);
+const MAX_COMMIT_DELAY: Duration = Duration::from_secs(60);
 /// Longer lists are read twice instead of being kept in memory.
-const ROOM: u32 = 5000;
+const MAX_ENTRIES_IN_MEMORY: u32 = 5000;
 /// The limit for queries whose rows are all needed at once.
-const MANY: u32 = 1_000_000;
+const BULK_LIMIT: u32 = 1_000_000;
 /// The default limit for `--html`, which makes a page of about 4 MB.
-const PAGE: u32 = 5000;
+const HTML_LIMIT: u32 = 5000;
 
 pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Error> {
     // A duration is measured by the store's clock.
@@ -41,7 +41,7 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
         None => (None, HostTime::EPOCH),
         Some(Since::Ago(ago)) => (Some(ago), HostTime::EPOCH),
         Some(time) => {
-            let from = time.moment(&clock::local_time());
+            let from = time.to_unix_millis(&clock::local_time());
             (None, from.map_or(HostTime::MAX, HostTime::from_unix_millis))
         }
     };
@@ -55,14 +55,14 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
 
     let result = if args.follow {
         follow(session, args, &query, from)
-    } else if is_drawn(args) {
-        draw(session, args, &query, from)
+    } else if wants_chart(args) {
+        draw_chart(session, args, &query, from)
     } else if args.skips {
-        skips(session, args, &query, from)
+        print_skips(session, args, &query, from)
     } else if args.json {
-        json(session, &query, from)
+        print_json(session, &query, from)
     } else {
-        table(session, args, &query, from)
+        print_table(session, args, &query, from)
     };
 
     match result {
@@ -79,7 +79,7 @@ fn is_broken_pipe(error: &Error) -> bool {
         .is_some_and(|error| error.kind() == ErrorKind::BrokenPipe)
 }
 
-fn is_drawn(args: &HistoryArgs) -> bool {
+fn wants_chart(args: &HistoryArgs) -> bool {
     args.timeline.is_some() || args.html.is_some()
 }
 
@@ -94,91 +94,111 @@ fn scope(args: &HistoryArgs) -> Scope {
 /// Returns how many entries to show without `--limit`.
 fn default_limit(args: &HistoryArgs) -> u32 {
     if args.html.is_some() {
-        return PAGE;
+        return HTML_LIMIT;
     }
     match args.since {
-        Some(_) if is_drawn(args) || args.skips => MANY,
+        Some(_) if wants_chart(args) || args.skips => BULK_LIMIT,
         Some(_) => u32::MAX,
-        None if is_drawn(args) => 1000,
+        None if wants_chart(args) => 1000,
         None => 100,
     }
 }
 
-fn table(
+fn print_table(
     mut session: Session,
     args: &HistoryArgs,
     query: &Query,
     from: HostTime,
 ) -> Result<(), Error> {
-    let mut table = HistoryTable::new(screen());
-    let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
-        table.measure(page);
-    })?;
+    let mut table = HistoryTable::new(stdout_screen());
+    let matches = Matches::search(
+        &mut session,
+        query,
+        scope(args),
+        from,
+        MAX_ENTRIES_IN_MEMORY,
+        |page| {
+            table.widen_columns(page);
+        },
+    )?;
 
-    matches.each_page(&mut session, |session, entries| {
+    matches.for_each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
         let details = Details {
-            outputs: outputs(session, quoted)?,
-            contexts: contexts(session, entries)?,
+            outputs: read_failure_outputs(session, quoted)?,
+            contexts: read_contexts(session, entries)?,
         };
-        Ok(output::deliver(table.page(entries, &details))?)
+        Ok(output::print_or_fail(table.render_page(entries, &details))?)
     })?;
 
     let footer = footer(&mut session, args, query, matches.count)?;
     // A run that lost its connection to the store cannot record its end, so only the footer shows
     // it.
     if matches.count == 0 && args.failed && footer.has_keys {
-        return Ok(output::deliver(&footer.text)?);
+        return Ok(output::print_or_fail(&footer.text)?);
     }
 
-    output::deliver(table.end())?;
+    output::print_or_fail(table.closing_text())?;
     if !footer.text.is_empty() {
-        output::deliver(format!("\n{}", footer.text))?;
+        output::print_or_fail(format!("\n{}", footer.text))?;
     }
     Ok(())
 }
 
-fn json(mut session: Session, query: &Query, from: HostTime) -> Result<(), Error> {
+fn print_json(mut session: Session, query: &Query, from: HostTime) -> Result<(), Error> {
     let mut array = JsonArray::default();
-    let matches = Matches::search(&mut session, query, Scope::Leases, from, ROOM, |_| ())?;
-    matches.each_page(&mut session, |session, entries| {
-        let details = details(session, entries)?;
+    let matches = Matches::search(
+        &mut session,
+        query,
+        Scope::Leases,
+        from,
+        MAX_ENTRIES_IN_MEMORY,
+        |_| (),
+    )?;
+    matches.for_each_page(&mut session, |session, entries| {
+        let details = read_details(session, entries)?;
         let mut text = String::new();
         for entry in entries {
-            text += &array.element(&HistoryRow::new(entry, &details))?;
+            text += &array.format_element(&HistoryRow::new(entry, &details))?;
         }
-        Ok(output::deliver(&text)?)
+        Ok(output::print_or_fail(&text)?)
     })?;
-    Ok(output::deliver(array.end())?)
+    Ok(output::print_or_fail(array.closing_text())?)
 }
 
 /// Returns the last lines of the failed jobs.
-fn outputs(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, String>, Error> {
+fn read_failure_outputs(
+    session: &mut Session,
+    entries: &[Entry],
+) -> Result<HashMap<Grant, String>, Error> {
     let grants: Vec<Grant> = entries
         .iter()
-        .filter(|entry| entry.failed())
+        .filter(|entry| entry.is_failure())
         .map(|entry| entry.grant.clone())
         .collect();
-    session.optional(|store| store.outputs(&grants))
+    session.ask_if_permitted(|store| store.outputs(&grants))
 }
 
-fn contexts(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, RunContext>, Error> {
+fn read_contexts(
+    session: &mut Session,
+    entries: &[Entry],
+) -> Result<HashMap<Grant, RunContext>, Error> {
     let grants: Vec<Grant> = grants_of(entries).collect();
-    session.optional(|store| store.contexts(&grants))
+    session.ask_if_permitted(|store| store.contexts(&grants))
 }
 
 fn grants_of(entries: &[Entry]) -> impl Iterator<Item = Grant> {
     entries.iter().map(|entry| entry.grant.clone())
 }
 
-fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
+fn read_details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
     Ok(Details {
-        outputs: outputs(session, entries)?,
-        contexts: contexts(session, entries)?,
+        outputs: read_failure_outputs(session, entries)?,
+        contexts: read_contexts(session, entries)?,
     })
 }
 
-fn skips(
+fn print_skips(
     mut session: Session,
     args: &HistoryArgs,
     query: &Query,
@@ -186,19 +206,19 @@ fn skips(
 ) -> Result<(), Error> {
     let skips = read_skips(&mut session, query, from)?;
     let text = if args.json {
-        output::json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?
+        output::pretty_json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?
     } else {
-        view::skips_table(&skips, screen())
+        view::skips_table(&skips, stdout_screen())
     };
-    Ok(output::deliver(&text)?)
+    Ok(output::print_or_fail(&text)?)
 }
 
 fn read_skips(session: &mut Session, query: &Query, from: HostTime) -> Result<Vec<Skips>, Error> {
-    session.ask(|store| store.skips(&query.keys, reach(query, from), query.limit))
+    session.ask(|store| store.skips(&query.keys, lookback(query, from), query.limit))
 }
 
 /// Returns how far back `--since` reaches.
-fn reach(query: &Query, from: HostTime) -> Option<Duration> {
+fn lookback(query: &Query, from: HostTime) -> Option<Duration> {
     if query.since.is_none() && from > HostTime::EPOCH {
         Some(clock::host_time().since(from))
     } else {
@@ -207,13 +227,13 @@ fn reach(query: &Query, from: HostTime) -> Option<Duration> {
 }
 
 /// Prints the timeline, or writes the HTML page.
-fn draw(
+fn draw_chart(
     mut session: Session,
     args: &HistoryArgs,
     query: &Query,
     from: HostTime,
 ) -> Result<(), Error> {
-    let mut progress = ProgressLine::if_slow(session.console);
+    let mut progress = ProgressLine::shown_if_slow(session.console);
     let mut count = 0;
     let show_progress = |page: &[Entry]| {
         count += page.len();
@@ -239,7 +259,7 @@ fn draw(
     };
 
     let mut overview =
-        listing::read_overview(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
+        listing::read_overview(&mut session, &RowFilter::for_keys(query.keys.clone()))?;
     let mut rows = overview.rows.clone();
     rows.retain(|row| is_shown(row, query));
     rows.truncate(CURRENT_ROWS_MAX);
@@ -256,11 +276,15 @@ fn draw(
     let grouping = args.timeline.unwrap_or(LanesArg::Key);
     // If the limit has cut off older entries, the chart starts after them.
     let is_whole = (entries.len() as u64) < query.limit.into();
-    let since = if is_whole { reach(query, from) } else { None };
+    let since = if is_whole {
+        lookback(query, from)
+    } else {
+        None
+    };
     let now = clock::host_time().taken_as_store_time().unix_millis();
     let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
     let failed = timeline.failed_runs_of_services(&overview);
-    timeline.excuse(&stopped_runs(&mut session, &failed)?);
+    timeline.mark_as_normal_stops(&stopped_runs(&mut session, &failed)?);
     // A due time belongs to no host.
     if grouping == LanesArg::Key && query.host.is_none() {
         timeline.add_troubles(&overview);
@@ -269,10 +293,11 @@ fn draw(
         timeline.trim_empty_beginning();
     }
 
-    let outputs = session.optional(|store| store.outputs(&view::quoted(&timeline)))?;
+    let outputs =
+        session.ask_if_permitted(|store| store.outputs(&view::runs_to_quote(&timeline)))?;
     let text = match &args.html {
-        None => view::chart(&timeline, &overview, &outputs, screen()),
-        Some(_) => view::page(&timeline, &skips, &overview, &outputs),
+        None => view::render_chart(&timeline, &overview, &outputs, stdout_screen()),
+        Some(_) => view::render_page(&timeline, &skips, &overview, &outputs),
     };
 
     progress.clear();
@@ -296,7 +321,7 @@ fn stopped_runs(session: &mut Session, runs: &[Grant]) -> Result<HashSet<Grant>,
         return Ok(HashSet::new());
     }
 
-    let contexts = session.optional(|store| store.contexts(runs))?;
+    let contexts = session.ask_if_permitted(|store| store.contexts(runs))?;
     Ok(contexts
         .into_iter()
         .filter(|(_, context)| context.details.stopped_by.is_some())
@@ -316,28 +341,35 @@ fn follow(
 
     let mut last_poll = clock::now();
     // Recent entries that the first query excludes must not show up as new.
-    let recent = reader::read(
+    let recent = reader::read_unpaged(
         session.store()?,
         &ended_since(last_poll, query),
         scope(args),
     )?;
     let mut known: HashSet<Grant> = grants_of(&recent).collect();
 
-    let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
-        // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
-        // ones.
-        if known.len() < recent.len() + ROOM as usize {
-            known.extend(grants_of(page));
-        }
-    })?;
-    matches.each_page(&mut session, |session, entries| {
+    let matches = Matches::search(
+        &mut session,
+        query,
+        scope(args),
+        from,
+        MAX_ENTRIES_IN_MEMORY,
+        |page| {
+            // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
+            // ones.
+            if known.len() < recent.len() + MAX_ENTRIES_IN_MEMORY as usize {
+                known.extend(grants_of(page));
+            }
+        },
+    )?;
+    matches.for_each_page(&mut session, |session, entries| {
         print_lines(session, args, entries)
     })?;
 
     let mut is_failing = false;
     while !interrupt.wait(FOLLOW_INTERVAL) {
         let this_poll = clock::now();
-        let answer = reader::read(
+        let answer = reader::read_unpaged(
             session.store()?,
             &ended_since(last_poll, query),
             scope(args),
@@ -366,8 +398,8 @@ fn follow(
 /// Selects the entries that ended since `poll`, or up to [`LATE`] before it.
 fn ended_since(poll: Tick, query: &Query) -> Query {
     Query {
-        since: Some(clock::now() - poll + LATE),
-        limit: MANY,
+        since: Some(clock::now() - poll + MAX_COMMIT_DELAY),
+        limit: BULK_LIMIT,
         ..query.clone()
     }
 }
@@ -375,7 +407,7 @@ fn ended_since(poll: Tick, query: &Query) -> Query {
 fn print_lines(session: &mut Session, args: &HistoryArgs, entries: &[Entry]) -> Result<(), Error> {
     let quoted = if args.json { entries } else { &[] };
     // A database that has just gone away must not end the watch.
-    let details = details(session, quoted).unwrap_or_default();
+    let details = read_details(session, quoted).unwrap_or_default();
 
     for entry in entries {
         let line = if args.json {
@@ -383,7 +415,7 @@ fn print_lines(session: &mut Session, args: &HistoryArgs, entries: &[Entry]) -> 
         } else {
             view::history_line(entry)
         };
-        output::deliver(&line)?;
+        output::print_or_fail(&line)?;
     }
     Ok(())
 }

@@ -41,7 +41,7 @@ impl Scope {
     fn stored_query(self, query: &Query) -> Query {
         let mut stored = query.clone();
         if self == Self::LeasesAndCommands {
-            let of_commands = query.keys.iter().map(Entry::key_of_commands);
+            let of_commands = query.keys.iter().map(Entry::operator_commands_key);
             stored.keys.extend(of_commands);
         }
         stored
@@ -49,7 +49,7 @@ impl Scope {
 
     /// Turns the store's entries into those to list.
     fn apply(self, query: &Query, entries: &mut Vec<Entry>) {
-        entries.retain(|entry| is_of_host(&entry.claimant, query));
+        entries.retain(|entry| matches_host(&entry.claimant, query));
         match self {
             Self::Leases => entries.retain(|entry| !entry.is_stored_command()),
             Self::LeasesAndCommands => entries.iter_mut().for_each(Entry::move_to_own_key),
@@ -58,7 +58,7 @@ impl Scope {
 }
 
 /// Returns whether `--host` selects a holder, by the same names as in `status`.
-pub(super) fn is_of_host(who: &Claimant, query: &Query) -> bool {
+pub(super) fn matches_host(who: &Claimant, query: &Query) -> bool {
     query
         .host
         .as_deref()
@@ -66,7 +66,7 @@ pub(super) fn is_of_host(who: &Claimant, query: &Query) -> bool {
 }
 
 /// Reads a query's entries without paging. Use only for small results.
-pub(super) fn read(
+pub(super) fn read_unpaged(
     store: &mut dyn Store,
     query: &Query,
     scope: Scope,
@@ -159,7 +159,7 @@ impl Matches {
     }
 
     /// Passes the entries to `each`, oldest first, a page at a time.
-    pub(super) fn each_page(
+    pub(super) fn for_each_page(
         &self,
         session: &mut Session,
         mut each: impl FnMut(&mut Session, &[Entry]) -> Result<(), Error>,

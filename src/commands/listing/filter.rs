@@ -5,7 +5,7 @@ use wildmatch::WildMatch;
 use super::former_keys::FormerKeys;
 use super::runs::Purpose;
 use crate::cli::StatusArgs;
-use crate::commands::destination::screen;
+use crate::commands::destination::stdout_screen;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::records::Service;
@@ -29,9 +29,10 @@ pub(in crate::commands) struct RowFilter {
 }
 
 impl RowFilter {
-    pub(in crate::commands) fn of(args: &StatusArgs) -> Self {
+    pub(in crate::commands) fn from_args(args: &StatusArgs) -> Self {
         // A search on a terminal must also find healthy history-only keys.
-        let is_search = (args.r#match.is_some() || args.host.is_some()) && screen().is_some();
+        let is_search =
+            (args.r#match.is_some() || args.host.is_some()) && stdout_screen().is_some();
         let former_keys = if args.check || args.expired {
             // History-only keys raise no alarm, and reading them all could make a monitoring check time out.
             FormerKeys::None
@@ -58,7 +59,7 @@ impl RowFilter {
     }
 
     /// Returns the filter for these keys, or for all if there are none.
-    pub(in crate::commands) fn of_keys(keys: Vec<Key>) -> Self {
+    pub(in crate::commands) fn for_keys(keys: Vec<Key>) -> Self {
         Self {
             keys,
             ..Self::default()
@@ -122,7 +123,7 @@ impl RowFilter {
     }
 
     /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
-    pub(super) fn narrow(&self, overview: &mut Overview) {
+    pub(super) fn remove_hidden_rows(&self, overview: &mut Overview) {
         overview.held_elsewhere = overview
             .rows
             .iter()
@@ -147,9 +148,9 @@ impl RowFilter {
         overview.waiters_of_host.sort_by(|a, b| a.key.cmp(&b.key));
 
         let mut pasts = std::mem::take(&mut overview.pasts);
-        pasts.retain(|key, past| overview.has(key) || self.shows_past(past));
+        pasts.retain(|key, past| overview.has_key(key) || self.shows_past(past));
         let mut diagnoses = std::mem::take(&mut overview.diagnoses);
-        diagnoses.retain(|key, _| overview.has(key) || pasts.contains_key(key));
+        diagnoses.retain(|key, _| overview.has_key(key) || pasts.contains_key(key));
 
         overview.pasts = pasts;
         overview.diagnoses = diagnoses;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Error;
 
 use crate::commands::session::Session;
-use crate::health::REMEMBERED;
+use crate::health::PAST_TROUBLE_RETENTION;
 use crate::lock::{Ending, Ends, Entry, Key, Query};
 use crate::store::Span;
 
@@ -19,7 +19,7 @@ use crate::store::Span;
 const PAGE: u32 = 500;
 
 /// How far back a failure can matter. The extra hour allows for this host's clock being behind.
-const REACH: Duration = REMEMBERED.saturating_add(Duration::from_secs(3600));
+const FAILURE_LOOKBACK: Duration = PAST_TROUBLE_RETENTION.saturating_add(Duration::from_secs(3600));
 
 /// Which history-only keys a command needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,27 +45,31 @@ pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<FoundKey
     match wanted {
         FormerKeys::None => Ok(FoundKeys::default()),
         FormerKeys::FailedWithin(reach) => {
-            read_in_turns(session, all, RecentKeys::new(Ends::Failed, reach))
+            read_alternately(session, all, RecentKeys::new(Ends::Failed, reach))
         }
         FormerKeys::Relevant => {
             if !all.read_page(session)? {
-                return Ok(all.found());
+                return Ok(all.into_found_keys());
             }
             let first_page = all.keys.clone();
-            let mut found = read_in_turns(session, all, RecentKeys::new(Ends::Failed, REACH))?;
+            let mut found = read_alternately(
+                session,
+                all,
+                RecentKeys::new(Ends::Failed, FAILURE_LOOKBACK),
+            )?;
             found.keys.extend(first_page);
             Ok(found)
         }
         FormerKeys::All => {
             while all.read_page(session)? {}
-            Ok(all.found())
+            Ok(all.into_found_keys())
         }
     }
 }
 
 /// Passes all keys that have a history to `each`. The keys that may be in trouble come first, and
 /// appear again in the second batch.
-pub(in crate::commands) fn each_batch_of_keys(
+pub(in crate::commands) fn for_each_batch_of_keys(
     session: &mut Session,
     mut each: impl FnMut(BTreeSet<Key>) -> Result<(), Error>,
 ) -> Result<(), Error> {
@@ -79,18 +83,18 @@ pub(in crate::commands) fn each_batch_of_keys(
 
 /// Returns at least the keys under which a job has run lately.
 pub(in crate::commands) fn keys_in_use(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
-    let recent = RecentKeys::new(Ends::All, REACH);
-    Ok(read_in_turns(session, AllKeys::default(), recent)?.keys)
+    let recent = RecentKeys::new(Ends::All, FAILURE_LOOKBACK);
+    Ok(read_alternately(session, AllKeys::default(), recent)?.keys)
 }
 
-fn read_in_turns(
+fn read_alternately(
     session: &mut Session,
     mut all: AllKeys,
     mut recent: RecentKeys,
 ) -> Result<FoundKeys, Error> {
     while recent.read_page(session)? {
         if !all.read_page(session)? {
-            return Ok(all.found());
+            return Ok(all.into_found_keys());
         }
     }
     Ok(FoundKeys {
@@ -109,17 +113,17 @@ struct AllKeys {
 impl AllKeys {
     /// Returns whether another page may follow.
     fn read_page(&mut self, session: &mut Session) -> Result<bool, Error> {
-        let page = session.optional(|store| store.known_keys(self.after.as_ref(), PAGE))?;
+        let page = session.ask_if_permitted(|store| store.known_keys(self.after.as_ref(), PAGE))?;
         // Only a full page can be followed by another.
         self.after = page.get(PAGE as usize - 1).cloned();
         self.keys.extend(
             page.into_iter()
-                .filter(|key| !Entry::is_key_of_commands(key)),
+                .filter(|key| !Entry::is_operator_commands_key(key)),
         );
         Ok(self.after.is_some())
     }
 
-    fn found(self) -> FoundKeys {
+    fn into_found_keys(self) -> FoundKeys {
         FoundKeys {
             keys: self.keys,
             omits_some: false,
@@ -139,7 +143,7 @@ impl RecentKeys {
         Self {
             keys: BTreeSet::new(),
             query: Query {
-                since: Some(reach.min(REACH)),
+                since: Some(reach.min(FAILURE_LOOKBACK)),
                 ends,
                 limit: u32::MAX,
                 ..Query::default()
@@ -150,7 +154,8 @@ impl RecentKeys {
 
     /// Returns whether another page may follow.
     fn read_page(&mut self, session: &mut Session) -> Result<bool, Error> {
-        let page = session.optional(|store| store.history_page(&self.query, self.unread))?;
+        let page =
+            session.ask_if_permitted(|store| store.history_page(&self.query, self.unread))?;
         for entry in page.entries {
             if entry.ending != Ending::Released {
                 self.keys.insert(entry.grant.key);

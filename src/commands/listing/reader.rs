@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use anyhow::Error;
 
 use super::filter::RowFilter;
-use super::rows::{each_row, waiters};
+use super::rows::{for_each_row, waiters};
 use super::runs::{read_runs, read_runs_of_all_keys};
 use crate::commands::session::Session;
 use crate::health::{Deadlock, Overview};
@@ -15,7 +15,7 @@ use crate::store::Declarations;
 use crate::system::clock;
 
 /// Number of failed jobs whose output is read.
-const OUTPUTS: usize = 100;
+const MAX_OUTPUTS: usize = 100;
 
 /// Reads the state of the selected keys, and diagnoses each of them.
 pub(in crate::commands) fn read_overview(
@@ -33,14 +33,14 @@ pub(in crate::commands) fn read_overview(
         overview.unread = Some(format!("earlier runs ({error:#})"));
     }
 
-    overview.judge();
+    overview.diagnose_all();
     if filter.hides_rows() {
-        filter.narrow(&mut overview);
+        filter.remove_hidden_rows(&mut overview);
     } else {
         overview.free = filter
             .keys
             .iter()
-            .filter(|key| !overview.has(key))
+            .filter(|key| !overview.has_key(key))
             .cloned()
             .collect();
     }
@@ -62,11 +62,11 @@ pub(in crate::commands) fn read_overview_with_output(
         .map(|run| run.grant.clone())
         .collect();
     failed_runs.sort_by_key(|grant| !overview.diagnoses.contains_key(&grant.key));
-    failed_runs.truncate(OUTPUTS);
+    failed_runs.truncate(MAX_OUTPUTS);
 
     if !failed_runs.is_empty() && overview.unread.is_none() {
         overview.outputs = session
-            .optional(|store| store.outputs(&failed_runs))?
+            .ask_if_permitted(|store| store.outputs(&failed_runs))?
             .into_iter()
             .map(|(grant, text)| (grant.key, text))
             .collect();
@@ -77,7 +77,7 @@ pub(in crate::commands) fn read_overview_with_output(
 /// Reads the rows, the schedules and the services. A key is judged by all of its rows, even those that are not shown.
 fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let mut rows = Vec::new();
-    each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
+    for_each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
 
     let Declarations {
         mut schedules,
@@ -89,9 +89,9 @@ fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview
     Ok(Overview {
         services: services
             .into_iter()
-            .map(|it| (it.key.clone(), it))
+            .map(|service| (service.key.clone(), service))
             .collect(),
-        ..Overview::of_lock_table(rows, schedules)
+        ..Overview::from_lock_table(rows, schedules)
     })
 }
 
@@ -103,7 +103,7 @@ fn read_other_tables(
 ) -> Result<(), Error> {
     overview.waiters = waiters(session, filter)?;
     if !overview.waiters.is_empty() {
-        overview.deadlocks = deadlocks(session, filter, overview)?;
+        overview.deadlocks = find_deadlocks(session, filter, overview)?;
     }
 
     if filter.keys.is_empty() {
@@ -114,7 +114,7 @@ fn read_other_tables(
 }
 
 /// Finds the runs that wait for each other, among all keys.
-fn deadlocks(
+fn find_deadlocks(
     session: &mut Session,
     filter: &RowFilter,
     overview: &Overview,

@@ -13,7 +13,7 @@ use crate::schedule::ScheduleState;
 const PAGE: u32 = 1000;
 
 /// Passes the selected rows to `each`, a page at a time. Returns whether every named key is held.
-pub(in crate::commands) fn each_page(
+pub(in crate::commands) fn for_each_page(
     session: &mut Session,
     filter: &RowFilter,
     mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
@@ -43,13 +43,13 @@ pub(in crate::commands) fn each_page(
     }
 }
 
-/// Like [`each_page`], a row at a time.
-pub(in crate::commands) fn each_row(
+/// Like [`for_each_page`], a row at a time.
+pub(in crate::commands) fn for_each_row(
     session: &mut Session,
     filter: &RowFilter,
     mut each: impl FnMut(Holder),
 ) -> Result<bool, Error> {
-    each_page(session, filter, |rows| {
+    for_each_page(session, filter, |rows| {
         rows.into_iter().for_each(&mut each);
         Ok(())
     })
@@ -67,7 +67,7 @@ pub(in crate::commands) fn waiters(
 
     let mut waiters: HashMap<Key, Vec<Waiter>> = HashMap::new();
     for key in keys {
-        for waiter in session.optional(|store| store.waiters(key))? {
+        for waiter in session.ask_if_permitted(|store| store.waiters(key))? {
             waiters.entry(waiter.key.clone()).or_default().push(waiter);
         }
     }

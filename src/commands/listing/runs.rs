@@ -7,16 +7,16 @@ use anyhow::Error;
 
 use super::filter::RowFilter;
 use super::former_keys;
-use crate::commands::session::{Session, last_grant, reach_of_skips};
-use crate::health::{Overview, Past, RUNS};
+use crate::commands::session::{Session, last_grant, skip_counter_lookback};
+use crate::health::{Overview, Past, RUNS_JUDGED};
 use crate::lock::{self, Cause, Ends, Entry, Grant, Key, Query, Skips};
 use crate::schedule::LONG_RUN_REMEMBERED;
 use crate::store::{Recent, RunContext, Span, Store, StoreError};
 
 /// Number of keys whose history is in memory at a time.
-const KEYS: u32 = 500;
+const KEYS_PER_BATCH: u32 = 500;
 /// Number of skip counters to read at a time.
-const COUNTERS: u32 = 10_000;
+const COUNTERS_PER_READ: u32 = 10_000;
 /// How long after its record in the schedule a success may reach the history, with the release.
 const LATE_RELEASE: Duration = Duration::from_secs(3600);
 
@@ -49,18 +49,22 @@ pub(super) fn read_runs_of_all_keys(
     former.keys.extend(filter.watched_keys.iter().cloned());
     overview.omits_old_keys = former.omits_some;
     for key in former.keys {
-        if filter.shows_key(&key) && !overview.has(&key) {
+        if filter.shows_key(&key) && !overview.has_key(&key) {
             quiet.push(key);
         }
     }
 
     let mut failed = Vec::new();
-    for keys in quiet.chunks(KEYS as usize) {
+    for keys in quiet.chunks(KEYS_PER_BATCH as usize) {
         let searches: Vec<_> = keys.iter().map(|key| (key.clone(), Span::ALL)).collect();
-        for entry in session.optional(|store| store.last_entries(&searches, Ends::All, 1))? {
+        for entry in
+            session.ask_if_permitted(|store| store.last_entries(&searches, Ends::All, 1))?
+        {
             let key = entry.grant.key.clone();
             if entry.succeeded() {
-                overview.pasts.insert(key, Past::of(&[], &[entry]));
+                overview
+                    .pasts
+                    .insert(key, Past::from_history(&[], &[entry]));
             } else {
                 failed.push(key);
             }
@@ -87,20 +91,20 @@ pub(in crate::commands) fn read_runs(
     purpose: Purpose,
     overview: &mut Overview,
 ) -> Result<(), Error> {
-    for keys in keys.chunks(KEYS as usize) {
-        let recent = session.optional(|store| {
+    for keys in keys.chunks(KEYS_PER_BATCH as usize) {
+        let recent = session.ask_if_permitted(|store| {
             let successes_in = |key: &Key| {
                 if purpose == Purpose::Diagnosis && overview.facts(key).is_only_a_service() {
                     return None;
                 }
                 Some(span_of_successes(overview, key))
             };
-            Recent::read(keys, RUNS, successes_in, |searches, ends| {
+            Recent::read(keys, RUNS_JUDGED, successes_in, |searches, ends| {
                 let searches = with_next_runs(store, searches)?;
-                store.last_entries(&searches, ends, RUNS)
+                store.last_entries(&searches, ends, RUNS_JUDGED)
             })
         })?;
-        let contexts = contexts(session, &recent, overview)?;
+        let contexts = read_contexts(session, &recent, overview)?;
         for (key, runs) in &recent {
             let past = Past::with_contexts(&runs.entries, &runs.successes, &contexts);
             overview.pasts.insert(key.clone(), past);
@@ -122,8 +126,8 @@ fn span_of_successes(overview: &Overview, key: &Key) -> Span {
     let last = match (job.last_success(), &job.records.resolution) {
         (Some((_, at)), _) => at,
         // A resolution moves `since` back to a due time, at which the key may have had no schedule.
-        (None, Some(resolution)) => resolution.at.max(job.since()),
-        (None, None) => job.since(),
+        (None, Some(resolution)) => resolution.at.max(job.done_or_created_at()),
+        (None, None) => job.done_or_created_at(),
     };
 
     let to = (last + LATE_RELEASE).unix_millis();
@@ -151,7 +155,7 @@ fn with_next_runs(
     }
 
     let mut spans: BTreeMap<Key, Span> = searches.iter().cloned().collect();
-    for entry in store.last_entries(&remainders, Ends::All, RUNS)? {
+    for entry in store.last_entries(&remainders, Ends::All, RUNS_JUDGED)? {
         if let Some(span) = spans.get_mut(&entry.grant.key) {
             span.to = span.to.max(entry.ended_at.unwrap_or(0));
         }
@@ -184,13 +188,13 @@ fn read_skips(
 ) -> Result<(), Error> {
     let mut keys_by_reach: HashMap<Option<Duration>, Vec<Key>> = HashMap::new();
     for key in keys {
-        let reach = reach_of_skips(overview.rows_of(key), entries_of(recent, key));
+        let reach = skip_counter_lookback(overview.rows_of(key), entries_of(recent, key));
         keys_by_reach.entry(reach).or_default().push(key.clone());
     }
 
     let mut counters_by_key = HashMap::new();
     for (reach, keys) in keys_by_reach {
-        counters_by_key.extend(counters(session, &keys, reach)?);
+        counters_by_key.extend(read_skip_counters(session, &keys, reach)?);
     }
 
     for (key, counters) in counters_by_key {
@@ -216,14 +220,14 @@ fn entries_of<'a>(recent: &'a HashMap<Key, Recent>, key: &Key) -> &'a [Entry] {
 }
 
 /// Returns the contexts of the runs that matter to a diagnosis.
-fn contexts(
+fn read_contexts(
     session: &mut Session,
     recent: &HashMap<Key, Recent>,
     overview: &Overview,
 ) -> Result<HashMap<Grant, RunContext>, Error> {
     let mut grants = Vec::new();
     for (key, runs) in recent {
-        for run in Past::runs_that_matter(&runs.entries, &runs.successes) {
+        for run in Past::runs_needing_context(&runs.entries, &runs.successes) {
             grants.push(run.grant.clone());
         }
 
@@ -236,7 +240,7 @@ fn contexts(
         }
     }
 
-    session.optional(|store| store.contexts(&grants))
+    session.ask_if_permitted(|store| store.contexts(&grants))
 }
 
 /// Reads older history before a run is reported as stuck. If a long job shares its lock with a
@@ -275,18 +279,18 @@ fn look_for_longer_success(
 
 /// Returns the skip counters by key. If they hit the limit, the keys are split in half, so
 /// that a frequent job cannot crowd out another.
-fn counters(
+fn read_skip_counters(
     session: &mut Session,
     keys: &[Key],
     reach: Option<Duration>,
 ) -> Result<HashMap<Key, Vec<Skips>>, Error> {
-    let all = session.optional(|store| store.skips(keys, reach, COUNTERS))?;
-    let has_hit_limit = all.len() == COUNTERS as usize;
+    let all = session.ask_if_permitted(|store| store.skips(keys, reach, COUNTERS_PER_READ))?;
+    let has_hit_limit = all.len() == COUNTERS_PER_READ as usize;
 
     let mut by_key: HashMap<Key, Vec<Skips>> = HashMap::new();
     if has_hit_limit && keys.len() > 1 {
         for half in keys.chunks(keys.len().div_ceil(2)) {
-            by_key.extend(counters(session, half, reach)?);
+            by_key.extend(read_skip_counters(session, half, reach)?);
         }
     } else {
         for skips in all {

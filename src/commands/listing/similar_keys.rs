@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use anyhow::Error;
 
 use super::filter::RowFilter;
-use super::rows::each_row;
+use super::rows::for_each_row;
 use crate::commands::session::Session;
 use crate::crontab;
 use crate::lock::{Ends, Key, Kind, Query};
 
 /// The [`likeness`] above which a key is suggested.
-const SIMILAR: f64 = 0.8;
+const MIN_LIKENESS: f64 = 0.8;
 
 /// Returns a scheduled or recently used key with a similar name.
-pub(in crate::commands) fn similar(
+pub(in crate::commands) fn find_similar_key(
     session: &mut Session,
     key: &Key,
 ) -> Result<Option<String>, Error> {
@@ -26,7 +26,7 @@ pub(in crate::commands) fn similar(
         .map(|other| (likeness(key.as_str(), other.as_str()), other))
         .max_by(|(a, _), (b, _)| a.total_cmp(b));
     match closest {
-        Some((score, other)) if score > SIMILAR => Ok(Some(other.to_string())),
+        Some((score, other)) if score > MIN_LIKENESS => Ok(Some(other.to_string())),
         _ => Ok(None),
     }
 }
@@ -38,13 +38,13 @@ fn known_keys(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
         ..Query::default()
     };
     let mut keys: BTreeSet<Key> = session
-        .optional(|store| store.history(&recent))?
+        .ask_if_permitted(|store| store.history(&recent))?
         .into_iter()
         .filter(|entry| entry.kind != Kind::Block)
         .map(|entry| entry.grant.key)
         .collect();
 
-    each_row(session, &RowFilter::default(), |row| {
+    for_each_row(session, &RowFilter::default(), |row| {
         keys.insert(row.grant.key);
     })?;
 
@@ -81,21 +81,26 @@ pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Resul
             .keys()
             .next()
             .is_none()
-        && session.optional(|store| store.history(&last))?.is_empty())
+        && session
+            .ask_if_permitted(|store| store.history(&last))?
+            .is_empty())
 }
 
 /// Suggests a similar key if `key` is unknown. This is only a hint, so errors return `None`.
-pub(in crate::commands) fn near_key(session: &mut Session, key: &Key) -> Option<String> {
+pub(in crate::commands) fn suggestion_if_unknown(
+    session: &mut Session,
+    key: &Key,
+) -> Option<String> {
     if is_unknown(session, key).ok()? {
-        similar(session, key).ok()?
+        find_similar_key(session, key).ok()?
     } else {
         None
     }
 }
 
-/// Returns "; did you mean KEY?" with the [`near_key`], or an empty string if there is none.
+/// Returns "; did you mean KEY?" with the [`suggestion_if_unknown`], or an empty string if there is none.
 pub(in crate::commands) fn did_you_mean(session: &mut Session, key: &Key) -> String {
-    match near_key(session, key) {
+    match suggestion_if_unknown(session, key) {
         Some(near) => format!("; did you mean {near}?"),
         None => String::new(),
     }

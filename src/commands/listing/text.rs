@@ -4,8 +4,8 @@ use anyhow::Error;
 
 use super::filter::RowFilter;
 use super::reader::read_overview_with_output;
-use super::similar_keys::similar;
-use crate::commands::destination::screen;
+use super::similar_keys::find_similar_key;
+use crate::commands::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::records::Mark;
 use crate::views::status;
@@ -17,18 +17,23 @@ pub(in crate::commands) fn status_text(
 ) -> Result<(String, bool), Error> {
     let mut overview = read_overview_with_output(session, filter)?;
     if let Some(key) = filter.card_key() {
-        overview.marks = Mark::latest(session.optional(|store| store.marks(key))?);
+        overview.marks =
+            Mark::latest_of_each_kind(session.ask_if_permitted(|store| store.marks(key))?);
     }
 
     let is_new =
         overview.keys().is_empty() && overview.marks.is_empty() && overview.unread.is_none();
     let text = match filter.card_key() {
         Some(key) if is_new => {
-            let similar_key = similar(session, key)?;
-            status::card(key, &overview, similar_key.as_deref(), screen())
+            let similar_key = find_similar_key(session, key)?;
+            status::render_card(key, &overview, similar_key.as_deref(), stdout_screen())
         }
-        Some(key) => status::card(key, &overview, None, screen()),
-        None => status::list_text(&overview, screen(), filter.all || !filter.keys.is_empty()),
+        Some(key) => status::render_card(key, &overview, None, stdout_screen()),
+        None => status::list_text(
+            &overview,
+            stdout_screen(),
+            filter.all || !filter.keys.is_empty(),
+        ),
     };
 
     let all_held = filter

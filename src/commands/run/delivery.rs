@@ -40,22 +40,22 @@ impl Delivery {
     }
 
     /// Passes the output on or discards it, once the job has ended.
-    fn conclude(&mut self, succeeded: bool) {
+    fn pass_on_or_discard(&mut self, succeeded: bool) {
         if let Some(capture) = &self.capture
             && !self.has_begun
         {
-            capture.conclude(succeeded);
+            capture.send_result(succeeded);
         }
         self.has_begun = true;
     }
 
     /// If the output must arrive, waits up to `limit` to learn whether a successful job's output
     /// did. Other events stay queued, because the lease is still held.
-    pub(super) fn confirm(&mut self, limit: Duration) {
+    pub(super) fn await_confirmation(&mut self, limit: Duration) {
         if !self.must_arrive || self.has_begun {
             return;
         }
-        self.conclude(true);
+        self.pass_on_or_discard(true);
 
         let deadline = clock::now() + limit;
         while let Some(capture) = self.unfinished_capture() {
@@ -69,20 +69,25 @@ impl Delivery {
     }
 
     /// Waits briefly for the output to be passed on, so that dblock's own messages follow it.
-    pub(super) fn begin(&mut self, succeeded: bool, events: &mut Events) {
-        self.conclude(succeeded);
+    pub(super) fn await_briefly(&mut self, succeeded: bool, events: &mut Events) {
+        self.pass_on_or_discard(succeeded);
         let deadline = clock::now() + TIMEOUT;
-        while clock::now() < deadline && self.listen(Some(deadline), events) {}
+        while clock::now() < deadline && self.wait_for_event(Some(deadline), events) {}
     }
 
     /// Stores the last lines with the history. This is the last call to the store.
-    pub(super) fn keep(&mut self, grant: &Grant, console: Console, events: &mut Events) {
+    pub(super) fn store_last_lines(
+        &mut self,
+        grant: &Grant,
+        console: Console,
+        events: &mut Events,
+    ) {
         if self.tail.is_empty() {
             return;
         }
 
-        events.ask(Call::KeepOutput(grant.clone(), self.tail.clone()));
-        for incoming in events.dismiss_store_within(TIMEOUT) {
+        events.send_call(Call::KeepOutput(grant.clone(), self.tail.clone()));
+        for incoming in events.close_store_within(TIMEOUT) {
             self.interrupted |= asks_to_stop(&incoming);
             if let Some(Reply::Recorded(Err(error))) = incoming.reply() {
                 let text = format_args!("warning: the job's last lines were not saved: {error}");
@@ -93,11 +98,11 @@ impl Delivery {
 
     /// Waits for the reader, until a signal asks dblock to stop.
     pub(super) fn await_reader(&mut self, events: &mut Events) {
-        while !self.interrupted && self.listen(None, events) {}
+        while !self.interrupted && self.wait_for_event(None, events) {}
     }
 
     /// Describes the loss of output, if any is known yet.
-    pub(super) fn loss(&self) -> Option<String> {
+    pub(super) fn describe_loss(&self) -> Option<String> {
         let faults = self.faults.as_ref()?;
         let why = match faults.lost.as_deref() {
             Some(why) => why,
@@ -116,13 +121,13 @@ impl Delivery {
                  directory with free space"
             ));
         }
-        if let Some(loss) = self.loss() {
+        if let Some(loss) = self.describe_loss() {
             console.warn(&loss);
         }
     }
 
     /// Waits for one event, and returns whether there is more to wait for.
-    fn listen(&mut self, deadline: Option<Tick>, events: &mut Events) -> bool {
+    fn wait_for_event(&mut self, deadline: Option<Tick>, events: &mut Events) -> bool {
         let Some(capture) = self.unfinished_capture() else {
             return false;
         };
@@ -144,7 +149,7 @@ impl Delivery {
     }
 
     fn read_report(&mut self) {
-        match self.capture.as_ref().and_then(Capture::report) {
+        match self.capture.as_ref().and_then(Capture::try_receive_report) {
             Some(OutputReport::Tail(lines)) => self.tail = lines,
             Some(OutputReport::Done(faults)) => self.faults = Some(faults),
             None => {}

@@ -50,7 +50,7 @@ pub(super) struct HookCall<'a> {
 
 impl Epilogue {
     /// Ends a run that did not get its lock: message, report, hook.
-    pub(super) fn refuse(
+    pub(super) fn finish_refused(
         &self,
         refused: Refused,
         start: Option<&ScheduledStart>,
@@ -84,14 +84,14 @@ impl Epilogue {
             renewals: 0,
             reason: refused.reason,
             interrupted: matches!(refused.kind, RefusalKind::Interrupted),
-            due: DueTimes::of(start),
+            due: DueTimes::from_start(start),
             holder: holder.map(|row| StatusRow::new(row, &[])),
         };
         self.write_report(&report, console);
 
         let Some(hook) = hook else { return exit };
         let mut variables = vec![("DBLOCK_WAITED_MS", report.waited_ms.to_string())];
-        variables.extend(report.due.variables());
+        variables.extend(report.due.env_variables());
         if let Some(row) = holder {
             variables.extend(holder_variables(row));
         }
@@ -165,7 +165,7 @@ fn holder_variables(row: &Holder) -> Vec<(&'static str, String)> {
 }
 
 fn write_json(path: &Path, report: &RunReport<'_>) -> io::Result<()> {
-    let text = output::json(report)?;
+    let text = output::pretty_json(report)?;
     let mut file = File::options()
         .write(true)
         .create(true)
@@ -182,8 +182,8 @@ fn await_hook(hook: RunningHook, events: Option<&mut Events>) -> Result<(), Hook
     let Some(events) = events else {
         return hook.wait(|| {});
     };
-    hook.wait_with(|length| {
-        let incoming = events.wait(Some(clock::now() + length), None)?;
+    hook.wait_with(|timeout| {
+        let incoming = events.wait(Some(clock::now() + timeout), None)?;
         Ok(incoming
             .iter()
             .filter_map(Incoming::signal)

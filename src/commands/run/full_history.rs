@@ -15,8 +15,8 @@ use crate::system::clock;
 pub(super) struct FullHistoryWarning(DailyMail);
 
 impl FullHistoryWarning {
-    pub(super) fn of(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
-        Self(DailyMail::of_key("dblock-history", key, store, host))
+    pub(super) fn new(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
+        Self(DailyMail::for_key("dblock-history", key, store, host))
     }
 
     pub(super) fn print(&self, key: &Key, console: Console) {
@@ -39,7 +39,7 @@ impl FullHistoryWarning {
     /// Returns whether to mail today. Returns false if the state file cannot be written, because
     /// cron would otherwise mail after every run.
     fn claim_daily_mail(&self) -> bool {
-        let role = self.0.role_of(clock::host_time(), Duration::ZERO);
+        let role = self.0.claim_role(clock::host_time(), Duration::ZERO);
         matches!(role, Some(MailRole::Reports))
     }
 }

@@ -24,24 +24,26 @@ pub(super) struct RunMail {
 }
 
 impl RunMail {
-    pub(super) fn of(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
+    pub(super) fn new(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
         Self {
-            store: DailyMail::of_key("dblock-outage", key, store, host),
-            program: DailyMail::of_key("dblock-not-started", key, store, host),
-            daemon: DailyMail::of_key("dblock-daemon", key, store, host),
+            store: DailyMail::for_key("dblock-outage", key, store, host),
+            program: DailyMail::for_key("dblock-not-started", key, store, host),
+            daemon: DailyMail::for_key("dblock-daemon", key, store, host),
         }
     }
 
     /// Returns whether a refused start reports the outage, or `None` if no mail limit applies.
-    pub(super) fn role_of(
+    pub(super) fn role_for_refusal(
         &self,
         refusal: &Refusal,
         start: Option<&ScheduledStart>,
     ) -> Option<MailRole> {
         match (refusal, start) {
-            (Refusal::Failed(_), Some(start)) => self.store.role_of(start.started, start.period()),
+            (Refusal::Failed(_), Some(start)) => {
+                self.store.claim_role(start.started, start.period())
+            }
             (Refusal::Failed(_) | Refusal::WaitEndedInOutage(_), None) => {
-                self.store.role_of(clock::host_time(), Duration::ZERO)
+                self.store.claim_role(clock::host_time(), Duration::ZERO)
             }
             // An interrupted wait, as in a shutdown, does not show that the outage is over.
             (Refusal::Interrupted(_), _) => None,
@@ -52,9 +54,9 @@ impl RunMail {
         }
     }
 
-    /// Like `role_of`, for a start that got the lock. Call this after the release, because a hung
+    /// Like `role_for_refusal`, for a start that got the lock. Call this after the release, because a hung
     /// disk must not delay the renewals.
-    pub(super) fn role_after(
+    pub(super) fn role_for_outcome(
         &self,
         outcome: &Outcome,
         start: Option<&ScheduledStart>,
@@ -66,7 +68,7 @@ impl RunMail {
 
         let start = start?;
         if let Outcome::NotStarted(_) = outcome {
-            return self.program.role_of(start.started, start.period());
+            return self.program.claim_role(start.started, start.period());
         }
         self.program.reset();
         None

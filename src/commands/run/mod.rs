@@ -57,14 +57,16 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         Ok(None) => {}
         Ok(Some((record, place))) => {
             drop(helpers);
-            return run_under(&spec, console, &record, &place);
+            return exec_under_enclosing_lease(&spec, console, &record, &place);
         }
-        Err(refused) => return Ok(epilogue.refuse(refused, None, Duration::ZERO, console, None)),
+        Err(refused) => {
+            return Ok(epilogue.finish_refused(refused, None, Duration::ZERO, console, None));
+        }
     }
 
     // Only a run under the lease of an enclosing job can do without a store.
     let (Some(settings), Some(helpers)) = (settings, helpers) else {
-        return Err(config::nothing_configured().into());
+        return Err(config::no_store_error().into());
     };
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
 
@@ -78,7 +80,8 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
 
     let mut outage = OutageAlarm::new(epilogue, start, asked_at, console);
     let turns = setup.turns.take();
-    let on_outage = &mut |error: &_, length, events: &mut _| outage.observe(error, length, events);
+    let on_outage =
+        &mut |error: &_, duration, events: &mut _| outage.run_hook_if_due(error, duration, events);
     let scheduled = start.map(|start| ScheduledWait {
         start,
         turns,
@@ -93,7 +96,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
 
     // Run, or explain why not.
     let mail = if console.mailed || spec.is_service_under_cron(console) {
-        Some(RunMail::of(&claim.key, store, &setup.claimant.host))
+        Some(RunMail::new(&claim.key, store, &setup.claimant.host))
     } else {
         None
     };
@@ -104,11 +107,12 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
 
             let start = setup.scheduled_start.as_ref();
             let has_hook_run = outage.has_run_hook_for(&refusal);
-            let mut refused = spec.refused(refusal, start, &obtained.remarks, mail, session);
+            let mut refused =
+                spec.explain_refusal(refusal, start, &obtained.remarks, mail, session);
             if has_hook_run {
                 refused.kind = RefusalKind::ErrorAfterHook;
             }
-            Ok(epilogue.refuse(refused, start, waited, console, Some(&mut setup.events)))
+            Ok(epilogue.finish_refused(refused, start, waited, console, Some(&mut setup.events)))
         }
     }
 }
@@ -119,7 +123,7 @@ fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, 
     if let Some(start) = start
         && !start.head_start_of_others().is_zero()
     {
-        let head_start = output::exactly(start.head_start_of_others());
+        let head_start = output::format_exact_duration(start.head_start_of_others());
         console.info(&format_args!(
             "letting the preferred hosts go first, for {head_start}, unless the job is already done"
         ));
@@ -128,7 +132,7 @@ fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, 
 
 /// Replaces this process with the command. The dblock that holds the lease supervises the command,
 /// as it does all of its descendants.
-fn run_under(
+fn exec_under_enclosing_lease(
     spec: &RunSpec,
     console: Console,
     record: &LeaseFacts,
@@ -146,7 +150,7 @@ fn run_under(
     ));
 
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
-    let job = spec.job(Inherited::now(mask));
+    let job = spec.job_spec(Inherited::now(mask));
     let fault = child::replace(&job, &job_variables(record, place));
 
     // `replace` returns only if the command could not be started.

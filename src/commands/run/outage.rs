@@ -40,23 +40,23 @@ impl<'a> OutageAlarm<'a> {
     }
 
     /// Runs the hook once the outage is long enough. Returns the signal that ended the hook, if any.
-    pub(super) fn observe(
+    pub(super) fn run_hook_if_due(
         &mut self,
         error: &StoreError,
-        length: Duration,
+        duration: Duration,
         events: &mut Events,
     ) -> Option<Sig> {
         let start = self.start?;
-        if length < TOLERATED_OUTAGE || self.is_raised {
+        if duration < TOLERATED_OUTAGE || self.is_raised {
             return None;
         }
         self.is_raised = true;
 
         let waited = to_millis(clock::now() - self.asked_at);
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
-        variables.extend(DueTimes::of(Some(start)).variables());
+        variables.extend(DueTimes::from_start(Some(start)).env_variables());
 
-        let reason = output::not_run_yet(&self.epilogue.key, start, error);
+        let reason = output::explain_not_run_yet(&self.epilogue.key, start, error);
         let call = HookCall {
             outcome: "error",
             reason: Some(&reason),

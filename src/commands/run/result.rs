@@ -7,7 +7,7 @@ use crate::commands::daily_mail::{MailRole, REMARK};
 use crate::exit::{Exit, Status};
 use crate::job::outcome::{Outcome, Unstarted};
 use crate::job::supervisor::Supervisor;
-use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
+use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit_to_column};
 use crate::output::{Console, ErrorMessage, end_reasons};
 use crate::records::Condition;
 use crate::schedule::{JobEndCause, ScheduledStart};
@@ -29,8 +29,8 @@ pub(super) struct RunResult {
 }
 
 impl RunResult {
-    pub(super) fn of(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
-        let mut result = Self::of_job(spec, outcome, machine);
+    pub(super) fn new(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
+        let mut result = Self::from_job_outcome(spec, outcome, machine);
         // Every caller of `--once` must get the same answer to whether the job is done.
         if spec.claim.condition == Some(Condition::Once) {
             if result.succeeded {
@@ -42,7 +42,7 @@ impl RunResult {
         result
     }
 
-    fn of_job(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
+    fn from_job_outcome(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
         let stop_signal = match outcome {
             Outcome::Ended(_) => machine.stop_signal(),
             // Any other outcome has a cause of its own, such as `--timeout`.
@@ -62,14 +62,14 @@ impl RunResult {
             result.ending = Ending::Interrupted;
             result.succeeded = false;
             result.end_cause = JobEndCause::Interrupted;
-            result.reason = Some(end_reasons::cut_short(&spec.claim.key));
+            result.reason = Some(end_reasons::explain_cut_short(&spec.claim.key));
         }
         result
     }
 
     /// Adds a loss of output. The job could not see that its writes failed, so dblock fails in its
     /// place.
-    pub(super) fn with_loss(&self, loss: Option<String>) -> Self {
+    pub(super) fn with_output_loss(&self, loss: Option<String>) -> Self {
         let exited_with_zero = self.exit.status() == Some(0);
         let looks_successful = self.succeeded || exited_with_zero;
 
@@ -85,7 +85,11 @@ impl RunResult {
     }
 
     /// Records the stop signal in `context`, and the cause of the job's end in `start`.
-    pub(super) fn note_in(&self, context: &mut RunContext, start: Option<&mut ScheduledStart>) {
+    pub(super) fn record_end_in(
+        &self,
+        context: &mut RunContext,
+        start: Option<&mut ScheduledStart>,
+    ) {
         context.details.stopped_by = self.stop_signal.map(signals::name);
         if let Some(start) = start {
             start.end_cause = self.end_cause;
@@ -93,7 +97,7 @@ impl RunResult {
     }
 
     /// Returns the run's entry for the history, without its times.
-    pub(super) fn entry(
+    pub(super) fn history_entry(
         &self,
         spec: &RunSpec,
         outcome: &Outcome,
@@ -106,7 +110,7 @@ impl RunResult {
             reason: if self.succeeded && spec.plan.accepted.contains(outcome) {
                 Some(Entry::ACCEPTED.to_owned())
             } else {
-                self.reason.as_deref().map(fit)
+                self.reason.as_deref().map(fit_to_column)
             },
             ..Entry::new(grant, Kind::Run, claimant, self.ending)
         }
@@ -120,8 +124,10 @@ impl RunResult {
             // Only "command not found" gets a hint here: other launch errors state their cause.
             (Outcome::NotStarted(fault), None) if fault.kind == Unstarted::NotFound => {
                 let hint = "check its name and its path";
-                console
-                    .error(&ErrorMessage::ending_in(reason, &self.advice).or_hint(hint.to_owned()));
+                console.error(
+                    &ErrorMessage::from_line_and_advice(reason, &self.advice)
+                        .or_hint(hint.to_owned()),
+                );
             }
             (Outcome::NotStarted(_), None) => console.error(&ErrorMessage::new(reason, "")),
             (Outcome::Lost(..), None) => {
@@ -130,7 +136,7 @@ impl RunResult {
             }
             (_, None) => console.warn(reason),
             (_, Some(MailRole::Reports)) => console.warn(&format_args!("{reason}; {REMARK}")),
-            (_, Some(MailRole::StaysSilent)) => console.waiting(reason),
+            (_, Some(MailRole::StaysSilent)) => console.report_waiting(reason),
         }
     }
 

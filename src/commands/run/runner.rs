@@ -18,7 +18,7 @@ use crate::config::Settings;
 use crate::exit::Exit;
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
-use crate::job::nesting::{self, Outer};
+use crate::job::nesting::{self, OuterLease};
 use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
 use crate::lease::acquire::Granted;
@@ -37,7 +37,7 @@ use crate::views::{DueTimes, RunReport};
 const POLL: Duration = Duration::from_millis(20);
 
 /// A grant that takes no longer than this counts as immediate.
-const NO_WAIT: Duration = Duration::from_millis(20);
+const IMMEDIATE_GRANT: Duration = Duration::from_millis(20);
 
 /// How long a service manager may take to signal all processes of a unit.
 const SHUTDOWN_SPREAD: Duration = Duration::from_millis(100);
@@ -72,7 +72,7 @@ impl<'a> Runner<'a> {
         settings: &Settings,
     ) -> Self {
         let grant = granted.grant;
-        let took = output::exactly(waited);
+        let took = output::format_exact_duration(waited);
         setup.console.info(&format_args!(
             "\"{}\" granted with token {} to owner {} in {took}",
             grant.key, grant.token, grant.owner
@@ -130,29 +130,29 @@ impl<'a> Runner<'a> {
             grant,
             acquired_at,
             waited: self.waited,
-            held: self.held(),
+            held: self.time_held(),
             renewals: self.renewals,
-            due_times: DueTimes::of(start),
+            due_times: DueTimes::from_start(start),
         };
 
         let events = &mut self.setup.events;
         let mut delivery = self.delivery;
-        delivery.begin(job_result.succeeded, events);
-        let result = job_result.with_loss(delivery.loss());
+        delivery.await_briefly(job_result.succeeded, events);
+        let result = job_result.with_output_loss(delivery.describe_loss());
 
         if start.is_some() || !result.succeeded || result.was_interrupted() {
-            events.ask(Call::KeepContext(grant.clone(), self.context));
+            events.send_call(Call::KeepContext(grant.clone(), self.context));
         }
         if self.spec.keep_output && !result.succeeded {
-            delivery.keep(grant, console, events);
+            delivery.store_last_lines(grant, console, events);
         }
-        events.dismiss_store();
+        events.close_store();
         self.setup.guard.dismiss();
         if let Some(service) = self.service {
             service.finish(&outcome, mail.as_ref().map(|mail| &mail.daemon));
         }
 
-        let role = mail.and_then(|mail| mail.role_after(&outcome, start));
+        let role = mail.and_then(|mail| mail.role_for_outcome(&outcome, start));
         job_result.print(&outcome, role, console);
         if start.is_none() {
             if !self.is_history_full {
@@ -174,7 +174,7 @@ impl<'a> Runner<'a> {
         delivery.print_faults(console);
 
         // Behind a slow reader, output can be lost after the report was written.
-        let final_result = job_result.with_loss(delivery.loss());
+        let final_result = job_result.with_output_loss(delivery.describe_loss());
         if final_result.exit.status() != result.exit.status() {
             finished.write_report(&final_result);
         }
@@ -195,14 +195,14 @@ impl<'a> Runner<'a> {
         loop {
             self.setup
                 .lease_file
-                .publish(&self.record, machine.standing());
+                .publish(&self.record, machine.job_lease());
 
             // An action can cause an event at once, as a failed start does. The supervisor gets
             // that event before the next action is executed.
             let mut events = Vec::new();
             while let Some(action) = actions.pop_front() {
                 if let Action::Finish(outcome) = action {
-                    let result = RunResult::of(self.spec, &outcome, &machine);
+                    let result = RunResult::new(self.spec, &outcome, &machine);
                     return Ok((outcome, result));
                 }
                 if let Some(event) = self.execute(action, &machine) {
@@ -269,7 +269,9 @@ impl<'a> Runner<'a> {
                     let key = &self.record.grant.key;
                     self.setup.console.info(&format_args!("\"{key}\" released"));
                 }
-                self.setup.console.connected(answer.connected.as_ref());
+                self.setup
+                    .console
+                    .report_connection(answer.connected.as_ref());
                 self.is_history_full |= answer.is_history_full;
                 Some(Event::Answer(answer.sent, answer.reply))
             }
@@ -287,7 +289,7 @@ impl<'a> Runner<'a> {
             Report::Ready => return None,
             Report::Started(_) => {
                 if let Some(service) = &mut self.service {
-                    service.started();
+                    service.start_reporting();
                 }
                 Event::Started
             }
@@ -314,7 +316,7 @@ impl<'a> Runner<'a> {
             Report::Survivors(pids) => {
                 let why = self.survivors_to_report.take()?;
                 let key = &self.record.grant.key;
-                self.setup.console.survivors(key, why, &pids);
+                self.setup.console.report_survivors(key, why, &pids);
                 return None;
             }
             Report::Gone => {
@@ -347,7 +349,7 @@ impl<'a> Runner<'a> {
     /// Orphans the job's process group if dblock's is orphaned, so that the kernel stops both or
     /// neither. The exception is a foreground pipeline, where a stop is the only sign that the job
     /// needs the terminal.
-    fn align_job(&mut self) {
+    fn orphan_job_if_orphaned(&mut self) {
         let is_foreground_pipeline = terminal::in_pipeline() && self.is_in_foreground();
         if !is_foreground_pipeline && terminal::is_orphaned() {
             self.setup.guard.orphan_job();
@@ -368,40 +370,44 @@ impl<'a> Runner<'a> {
 
         match action {
             Action::Start(deadline) => {
-                if let Err(fault) = self.start(deadline) {
+                if let Err(fault) = self.start_job(deadline) {
                     return Some(Event::NotStarted(fault));
                 }
             }
             Action::Extend(deadline) => self.setup.guard.extend(deadline),
-            Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
-            Action::Peek(deadline) => events.ask(Call::Peek(grant.clone(), deadline)),
+            Action::Renew => events.send_call(Call::Renew(grant.clone(), self.spec.claim.ttl)),
+            Action::Peek(deadline) => events.send_call(Call::Peek(grant.clone(), deadline)),
             Action::Release(end) => self.release(end, machine),
-            Action::ForgetRefusals => events.ask(Call::ForgetRefusals),
+            Action::ForgetRefusals => events.send_call(Call::ForgetRefusals),
             Action::Forward(Sig::Cont) | Action::Resume => {
                 self.hand_terminal_over();
                 self.setup.guard.forward(Sig::Cont);
             }
             Action::Forward(sig) => self.setup.guard.forward(sig),
-            Action::StopFirst(sig) => self.setup.guard.stop_first(sig),
+            Action::StopFirst(sig) => self.setup.guard.stop_first_process(sig),
             Action::Terminate(scope) => self.setup.guard.terminate(scope),
             Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_timeout()),
             Action::ReportSurvivors(why) => {
                 self.survivors_to_report = Some(why);
                 self.setup.guard.name_survivors();
             }
-            Action::StopSelf => return self.stop(|| signals::stop_self(Sig::Tstp.number())),
-            Action::StopGroup(number) => return self.stop(|| signals::stop_group(number)),
+            Action::StopSelf => {
+                return self.suspend_with_job(|| signals::stop_self(Sig::Tstp.number()));
+            }
+            Action::StopGroup(number) => {
+                return self.suspend_with_job(|| signals::stop_group(number));
+            }
             Action::ContinueGroup => signals::continue_group(),
             Action::SignalGroup(number) => signals::send_to_group(number),
             Action::Say(note) => {
                 if let Note::Renewed(_) = note {
                     self.renewals += 1;
                 }
-                self.setup.console.note(&grant.key, &note);
+                self.setup.console.print_note(&grant.key, &note);
             }
             Action::Record(outcome) => {
-                let entry = self.entry(&outcome, machine);
-                self.setup.events.ask(Call::Record(entry));
+                let entry = self.history_entry(&outcome, machine);
+                self.setup.events.send_call(Call::Record(entry));
             }
             // `supervise` returns when it sees this action.
             Action::Finish(_) => {}
@@ -412,26 +418,29 @@ impl<'a> Runner<'a> {
     fn release(&mut self, end: End, machine: &Supervisor) {
         let entry = machine
             .outcome()
-            .map(|outcome| self.entry(outcome, machine));
+            .map(|outcome| self.history_entry(outcome, machine));
 
         let grant = &self.record.grant;
         let events = &self.setup.events;
-        events.forget(&grant.key, std::mem::take(&mut self.former));
+        events.remove_stray_rows(&grant.key, std::mem::take(&mut self.former));
 
         let start = self.setup.scheduled_start.as_ref();
-        events.ask(self.spec.release(grant, end, entry, start, &self.context));
+        events.send_call(
+            self.spec
+                .release_call(grant, end, entry, start, &self.context),
+        );
     }
 
-    fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
+    fn start_job(&mut self, deadline: Tick) -> Result<(), StartFault> {
         // `Setup::prepare` handles an immediate start without a terminal. After a wait, check again,
         // because the shell may have exited.
-        if self.setup.terminal.is_some() || self.waited > NO_WAIT {
-            self.align_job();
+        if self.setup.terminal.is_some() || self.waited > IMMEDIATE_GRANT {
+            self.orphan_job_if_orphaned();
         }
 
-        let place = self.setup.lease_file.place();
+        let place = self.setup.lease_file.location();
         let mut held = self.setup.outers.clone();
-        held.push(Outer {
+        held.push(OuterLease {
             key: self.record.grant.key.clone(),
             owner: self.record.grant.owner.clone(),
             place: Some(*place),
@@ -439,7 +448,9 @@ impl<'a> Runner<'a> {
 
         let mut variables = job_variables(&self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
-        for (name, value) in DueTimes::of(self.setup.scheduled_start.as_ref()).variables() {
+        for (name, value) in
+            DueTimes::from_start(self.setup.scheduled_start.as_ref()).env_variables()
+        {
             variables.push((name.to_owned(), value));
         }
 
@@ -452,10 +463,10 @@ impl<'a> Runner<'a> {
     /// Suspends dblock along with the job, until both are continued. If the shell that could
     /// continue them has exited, dblock keeps running and orphans the job, so that the kernel does
     /// not stop the job again.
-    fn stop(&mut self, stop: impl FnOnce()) -> Option<Event> {
+    fn suspend_with_job(&mut self, stop: impl FnOnce()) -> Option<Event> {
         self.take_terminal_back();
         if terminal::is_orphaned() {
-            self.align_job();
+            self.orphan_job_if_orphaned();
         } else {
             stop();
         }
@@ -463,30 +474,30 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns the run's entry for the history, and completes the records that go with it.
-    fn entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
-        let job_result = RunResult::of(self.spec, outcome, machine);
+    fn history_entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
+        let job_result = RunResult::new(self.spec, outcome, machine);
         if job_result.succeeded {
             // Keep this wait short, because the release must still reach the store before the lease
             // expires.
-            let limit = self.spec.plan.lease.timeline.call_limit() / 4;
-            self.delivery.confirm(limit);
+            let limit = self.spec.plan.lease.timeline.call_timeout() / 4;
+            self.delivery.await_confirmation(limit);
         }
 
-        let result = job_result.with_loss(self.delivery.loss());
-        result.note_in(&mut self.context, self.setup.scheduled_start.as_mut());
+        let result = job_result.with_output_loss(self.delivery.describe_loss());
+        result.record_end_in(&mut self.context, self.setup.scheduled_start.as_mut());
 
         let grant = self.record.grant.clone();
         let claimant = self.setup.claimant.clone();
         Box::new(Entry {
             waited: Some(self.waited),
-            held: self.held(),
+            held: self.time_held(),
             renewals: self.renewals,
-            ..result.entry(self.spec, outcome, grant, claimant)
+            ..result.history_entry(self.spec, outcome, grant, claimant)
         })
     }
 
     /// Returns the time from the grant to the end of the job, or until now.
-    fn held(&self) -> Duration {
+    fn time_held(&self) -> Duration {
         self.gone_at.unwrap_or_else(clock::now) - self.granted_at
     }
 }
@@ -547,7 +558,7 @@ impl FinishedRun<'_> {
     fn run_hook(&self, hook: Hook, result: &RunResult, reason: Option<&str>, events: &mut Events) {
         let mut variables = grant_variables(self.grant);
         variables.push(("DBLOCK_RAN_MS", to_millis(self.held).to_string()));
-        variables.extend(self.due_times.variables());
+        variables.extend(self.due_times.env_variables());
 
         let call = HookCall {
             outcome: result.ending.as_str(),

@@ -14,7 +14,7 @@ use crate::job::outcome::{JobLease, Outcome};
 use crate::job::supervisor::{RunPlan, Supervisor};
 use crate::lock::{Grant, Key};
 use crate::output::Console;
-use crate::records::{PROVEN, ServiceEnd, ServiceReport, Uptime};
+use crate::records::{MIN_UPTIME, ServiceEnd, ServiceReport, Uptime};
 use crate::store::{Endpoint, Limits, Store, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::{Ended, Scope};
@@ -22,7 +22,7 @@ use crate::system::signals;
 
 /// How long dblock delays its exit for the last report. A service that crashes at once has to be
 /// declared all the same.
-const LAST_REPORT: Duration = Duration::from_secs(5);
+const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a program may take to send itself into the background.
 const TIME_TO_DAEMONISE: Duration = Duration::from_secs(10);
@@ -64,7 +64,7 @@ impl ServiceReporter {
         let writer = Writer {
             endpoint: Arc::clone(&settings.endpoint),
             limits: Limits {
-                idle: PROVEN,
+                idle: MIN_UPTIME,
                 ..Limits::for_command(settings.connect_timeout)
             },
             store: None,
@@ -95,7 +95,7 @@ impl ServiceReporter {
     }
 
     /// Begins the reports, unless they have begun.
-    pub(super) fn started(&mut self) {
+    pub(super) fn start_reporting(&mut self) {
         let Some(writer) = self.writer.take() else {
             return;
         };
@@ -121,7 +121,7 @@ impl ServiceReporter {
             return;
         };
 
-        let has_lost_lease = matches!(machine.standing(), JobLease::Lost);
+        let has_lost_lease = matches!(machine.job_lease(), JobLease::Lost);
         let end = match self.stopped_after {
             _ if has_lost_lease => ServiceEnd::LostLease,
             Some(after) => ServiceEnd::Stopped { after },
@@ -137,7 +137,7 @@ impl ServiceReporter {
             (None, Ended::Exited(status)) => format!("exit {status}"),
             (None, Ended::Signaled(number)) => signals::name(number),
         };
-        self.send_end(how, Uptime { lasted, end }.counts());
+        self.send_end(how, Uptime { lasted, end }.counts_as_up());
     }
 
     /// Notes that other processes have outlived the first one.
@@ -148,9 +148,9 @@ impl ServiceReporter {
     /// Waits for the last report, and tells the user if the service seems to be a daemon. The
     /// `outcome` counts only if no end of a process was reported.
     pub(super) fn finish(mut self, outcome: &Outcome, mail: Option<&DailyMail>) {
-        self.started();
+        self.start_reporting();
         self.send_end(outcome.ending().as_str().to_owned(), false);
-        self.done.recv_timeout(LAST_REPORT).ok();
+        self.done.recv_timeout(LAST_REPORT_TIMEOUT).ok();
 
         let has_stopped_leftovers = self.has_leftovers && self.plan.scope() == Scope::Tree;
         if self.has_exited_at_once && has_stopped_leftovers {
@@ -159,7 +159,7 @@ impl ServiceReporter {
                  them; the worker has to stay in the foreground",
                 self.key
             );
-            daily_mail::warn(mail, self.console, &line);
+            daily_mail::warn_once_a_day(mail, self.console, &line);
         }
     }
 
@@ -186,13 +186,13 @@ impl Writer {
             warn(self.console, &error);
         }
 
-        let mut next_at = started_at + PROVEN;
+        let mut next_at = started_at + MIN_UPTIME;
         let end = loop {
             match self.end.recv_timeout(next_at - clock::now()) {
                 Ok(end) => break end,
                 Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {
-                    next_at = clock::now() + PROVEN;
+                    next_at = clock::now() + MIN_UPTIME;
                     self.report.is_proven = true;
                     self.write().ok();
                 }

@@ -10,8 +10,8 @@ use crate::config::{self, Settings};
 use crate::job::capture::Capture;
 use crate::job::guard::Guard;
 use crate::job::lease_file::LeaseFile;
-use crate::job::nesting::Outer;
-use crate::lease::events::{Connect, Events};
+use crate::job::nesting::OuterLease;
+use crate::lease::events::{ConnectMode, Events};
 use crate::lease::turns::Turns;
 use crate::lock::Claimant;
 use crate::output::Console;
@@ -25,7 +25,7 @@ pub(super) struct Setup {
     pub turns: Option<Turns>,
     pub full_history: FullHistoryWarning,
     /// The leases of the enclosing jobs.
-    pub outers: Vec<Outer>,
+    pub outers: Vec<OuterLease>,
     pub lease_file: LeaseFile,
     pub events: Events,
     pub guard: Guard,
@@ -39,13 +39,13 @@ impl Setup {
         settings: &Settings,
         mut console: Console,
         helpers: Helpers,
-        outers: Vec<Outer>,
+        outers: Vec<OuterLease>,
     ) -> Result<Self, Error> {
         // A nested run does not wait for a turn, because the enclosing job would hold its lease
         // meanwhile.
         let takes_turns = spec.is_scheduled() && outers.is_empty();
         let mut turns = if takes_turns {
-            Some(Turns::at(
+            Some(Turns::for_store(
                 &*settings.endpoint,
                 settings.password_command.clone(),
             ))
@@ -54,13 +54,13 @@ impl Setup {
         };
         let may_connect = turns.as_mut().is_none_or(Turns::try_take);
         let connects = if may_connect {
-            Connect::AtOnce
+            ConnectMode::AtOnce
         } else {
-            Connect::WithFirstCall
+            ConnectMode::WithFirstCall
         };
 
         // Early, so that the store connects while the guard starts and the rest is set up.
-        let call_limit = spec.plan.lease.timeline.call_limit();
+        let call_limit = spec.plan.lease.timeline.call_timeout();
         let events = spec.claim.open_store(settings, call_limit, connects)?;
 
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
@@ -69,7 +69,7 @@ impl Setup {
             .as_ref()
             .is_some_and(|start| !start.trigger.is_manual());
         let full_history =
-            FullHistoryWarning::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
+            FullHistoryWarning::new(&spec.claim.key, &*settings.endpoint, &claimant.host);
 
         let mut setup = Self {
             console,
@@ -78,14 +78,14 @@ impl Setup {
             turns,
             full_history,
             outers,
-            lease_file: host::lease_file()?,
+            lease_file: host::create_lease_file()?,
             events,
             guard: helpers.guard,
             capture: helpers.capture,
             terminal: Terminal::open(),
         };
 
-        // With a terminal, `Runner::align_job` decides this later, from the foreground group at job
+        // With a terminal, `Runner::orphan_job_if_orphaned` decides this later, from the foreground group at job
         // start.
         if setup.terminal.is_none() && terminal::is_orphaned() {
             setup.guard.orphan_job();
@@ -119,7 +119,7 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
 
     let guard = Guard::fork(|inherited| {
         // Build the job before installing the pipes, or they would be mistaken for the user's own pipeline.
-        let job = spec.job(inherited);
+        let job = spec.job_spec(inherited);
         if let Some(pipes) = pipes {
             pipes.install();
         }

@@ -12,7 +12,7 @@ use crate::config;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::{Note, RunPlan, Supervisor};
-use crate::lease::acquire::{Acquisition, Refusal, Wanted};
+use crate::lease::acquire::{AcquireParams, Acquisition, Refusal};
 use crate::lease::call::Call;
 use crate::lock::{Claimant, End, Entry, Grant};
 use crate::output::Console;
@@ -42,7 +42,7 @@ impl SimulatedRun {
         console.mailed = scheduled_start
             .as_ref()
             .is_some_and(|start| !start.trigger.is_manual());
-        let mail = || RunMail::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
+        let mail = || RunMail::new(&spec.claim.key, &*settings.endpoint, &claimant.host);
         Self {
             mail: console.mailed.then(mail),
             context: RunContext::default(),
@@ -55,9 +55,9 @@ impl SimulatedRun {
         }
     }
 
-    pub(crate) fn wanted(&mut self) -> Wanted {
+    pub(crate) fn acquire_options(&mut self) -> AcquireParams {
         let settings = self.session.settings().expect("settings");
-        self.spec.claim.wanted(
+        self.spec.claim.acquire_options(
             self.claimant.clone(),
             self.scheduled_start.as_ref(),
             settings,
@@ -65,16 +65,16 @@ impl SimulatedRun {
     }
 
     /// Returns the call that counts a refusal in the history.
-    pub(crate) fn skip(&self, refusal: &Refusal) -> Option<Call> {
+    pub(crate) fn skip_call(&self, refusal: &Refusal) -> Option<Call> {
         self.spec.claim.skip_for(refusal).map(Call::Skip)
     }
 
     /// As at the end of `run`.
-    pub(crate) fn refuse(self, machine: &Acquisition, refusal: Refusal) -> Exit {
+    pub(crate) fn finish_refused(self, machine: &Acquisition, refusal: Refusal) -> Exit {
         let (start, remarks) = (machine.scheduled_start(), machine.remarks());
         let refused = self
             .spec
-            .refused(refusal, start, remarks, self.mail, self.session);
+            .explain_refusal(refusal, start, remarks, self.mail, self.session);
         refused.print(self.console)
     }
 
@@ -91,21 +91,21 @@ impl SimulatedRun {
         Some(self.scheduled_start.as_ref()?.due_at.unix_millis())
     }
 
-    pub(crate) fn renewal(&self, grant: &Grant) -> Call {
+    pub(crate) fn renewal_call(&self, grant: &Grant) -> Call {
         Call::Renew(grant.clone(), self.spec.claim.ttl)
     }
 
-    /// As in `Runner::entry`.
-    pub(crate) fn entry(
+    /// As in `Runner::history_entry`.
+    pub(crate) fn history_entry(
         &mut self,
         grant: &Grant,
         outcome: &Outcome,
         machine: &Supervisor,
         held: Duration,
     ) -> Box<Entry> {
-        let result = RunResult::of(&self.spec, outcome, machine);
-        result.note_in(&mut self.context, self.scheduled_start.as_mut());
-        let entry = result.entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
+        let result = RunResult::new(&self.spec, outcome, machine);
+        result.record_end_in(&mut self.context, self.scheduled_start.as_mut());
+        let entry = result.history_entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
         Box::new(Entry {
             waited: self.waited,
             held,
@@ -113,8 +113,8 @@ impl SimulatedRun {
         })
     }
 
-    pub(crate) fn release(&self, grant: &Grant, end: End, entry: Option<Box<Entry>>) -> Call {
-        self.spec.release(
+    pub(crate) fn release_call(&self, grant: &Grant, end: End, entry: Option<Box<Entry>>) -> Call {
+        self.spec.release_call(
             grant,
             end,
             entry,
@@ -124,7 +124,7 @@ impl SimulatedRun {
     }
 
     pub(crate) fn say(&self, note: &Note) {
-        self.console.note(&self.spec.claim.key, note);
+        self.console.print_note(&self.spec.claim.key, note);
     }
 
     /// As in `Runner::run_job`. Also returns the last call, if there is one.
@@ -134,9 +134,11 @@ impl SimulatedRun {
         outcome: &Outcome,
         machine: &Supervisor,
     ) -> (Exit, Option<Call>) {
-        let result = RunResult::of(&self.spec, outcome, machine);
+        let result = RunResult::new(&self.spec, outcome, machine);
         let start = self.scheduled_start.as_ref();
-        let role = self.mail.and_then(|mail| mail.role_after(outcome, start));
+        let role = self
+            .mail
+            .and_then(|mail| mail.role_for_outcome(outcome, start));
         result.print(outcome, role, self.console);
         let has_context =
             self.scheduled_start.is_some() || !result.succeeded || result.was_interrupted();

@@ -12,8 +12,8 @@ use crate::commands::claim::Claim;
 use crate::commands::refusal::{Refused, RefusedStart};
 use crate::commands::session::Session;
 use crate::config;
-use crate::job::child::{JobSpec, shell_needed};
-use crate::job::outcome::{Accepted, Outcome, Unstarted};
+use crate::job::child::{JobSpec, shell_advice};
+use crate::job::outcome::{AcceptedStatuses, Outcome, Unstarted};
 use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::acquire::{Refusal, WaitLimit};
@@ -55,22 +55,22 @@ pub(super) struct RunSpec {
 
 impl RunSpec {
     pub(super) fn new(args: &RunOptions, settings: Option<&config::Settings>) -> Self {
-        let plan = plan(args);
+        let plan = plan_from(args);
         Self {
-            claim: claim(args, plan.kill_after),
+            claim: claim_from(args, plan.kill_after),
             plan,
-            epilogue: epilogue(args, settings),
+            epilogue: epilogue_from(args, settings),
             command: args.command.clone(),
             reentrant: args.reentrant,
             keep_output: args.keep_output,
             output_on_failure: args.output_on_failure,
-            need_own_lease: need_own_lease(args),
+            need_own_lease: options_needing_own_lease(args),
             accepts_other_statuses: !args.success_exit.is_empty(),
             every: args.every.clone(),
             trigger: args.trigger,
-            policy: policy(args),
+            policy: policy_from(args),
             rerun_options: rerun_options(args),
-            directory: config::directory(),
+            directory: config::working_directory(),
             stray_word: args.stray_word.clone(),
         }
     }
@@ -78,7 +78,7 @@ impl RunSpec {
     /// Returns what the exit status alone does not explain about an outcome.
     pub(super) fn why_ended(&self, outcome: &Outcome) -> Option<String> {
         let timeout = self.plan.timeout.unwrap_or_default();
-        let why = output::end_reasons::why_ended(&self.claim.key, timeout, outcome)?;
+        let why = output::end_reasons::explain_outcome(&self.claim.key, timeout, outcome)?;
         Some(why + &self.advice_on_stray_word(outcome))
     }
 
@@ -86,7 +86,7 @@ impl RunSpec {
     pub(super) fn advice(&self, outcome: &Outcome) -> String {
         match self.command.first() {
             Some(program) if is_not_found(outcome) => {
-                shell_needed(&program.to_string_lossy()).to_owned()
+                shell_advice(&program.to_string_lossy()).to_owned()
                     + &self.advice_on_stray_word(outcome)
             }
             _ => String::new(),
@@ -175,14 +175,19 @@ impl RunSpec {
             // Hosts whose clocks agree may well start in the same millisecond.
             id: uuid::Uuid::new_v4().as_fields().0.into(),
             job: JobIdentity::new(who, &command, schema),
-            origin: Some(Origin::new(&who.host, &config::machine(), &command, schema)),
+            origin: Some(Origin::new(
+                &who.host,
+                &config::machine_fingerprint(),
+                &command,
+                schema,
+            )),
         };
 
-        Some(start.in_one_of(&config::cron_zones()))
+        Some(start.with_candidate_zones(&config::cron_zones()))
     }
 
     /// Returns the message and the status of a start that has not got the lock.
-    pub(super) fn refused(
+    pub(super) fn explain_refusal(
         &self,
         refusal: Refusal,
         start: Option<&ScheduledStart>,
@@ -190,7 +195,7 @@ impl RunSpec {
         mail: Option<RunMail>,
         session: Session,
     ) -> Refused {
-        let role = mail.and_then(|mail| mail.role_of(&refusal, start));
+        let role = mail.and_then(|mail| mail.role_for_refusal(&refusal, start));
         let mut refused = match start {
             Some(start) => {
                 let refused_start = RefusedStart {
@@ -199,9 +204,9 @@ impl RunSpec {
                     details: &self.details(Some(start)),
                     command: &self.command,
                 };
-                Refused::of_scheduled(refusal, &self.claim, &refused_start, session)
+                Refused::for_scheduled_start(refusal, &self.claim, &refused_start, session)
             }
-            None => Refused::of(refusal, &self.claim),
+            None => Refused::from_refusal(refusal, &self.claim),
         };
 
         if let Some(role) = role {
@@ -219,14 +224,14 @@ impl RunSpec {
         };
 
         RunContext {
-            due: DueTimes::of(start).due,
+            due: DueTimes::from_start(start).due,
             directory,
             details: self.details(start),
         }
     }
 
     /// Returns the call that ends a lease.
-    pub(super) fn release(
+    pub(super) fn release_call(
         &self,
         grant: &Grant,
         mut end: End,
@@ -248,7 +253,7 @@ impl RunSpec {
         }
     }
 
-    pub(super) fn job(&self, inherited: Inherited) -> JobSpec {
+    pub(super) fn job_spec(&self, inherited: Inherited) -> JobSpec {
         let mut words = self.command.iter().cloned();
         JobSpec {
             command: words.next().unwrap_or_default(),
@@ -265,7 +270,7 @@ fn is_not_found(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::NotStarted(fault) if fault.kind == Unstarted::NotFound)
 }
 
-fn claim(args: &RunOptions, kill_after: Duration) -> Claim {
+fn claim_from(args: &RunOptions, kill_after: Duration) -> Claim {
     let condition = if args.once {
         Some(Condition::Once)
     } else {
@@ -277,14 +282,14 @@ fn claim(args: &RunOptions, kill_after: Duration) -> Claim {
         .shared_if(args.shared)
         .service_if(args.service);
     claim.time_limit = args.timeout.map(|timeout| TimeLimit {
-        length: timeout.saturating_add(kill_after),
+        duration: timeout.saturating_add(kill_after),
         is_own: !args.has_default_timeout,
     });
     claim
 }
 
-fn plan(args: &RunOptions) -> RunPlan {
-    let line = Timeline::fitting(args.lock.ttl, args.kill_after);
+fn plan_from(args: &RunOptions) -> RunPlan {
+    let line = Timeline::new_or_default(args.lock.ttl, args.kill_after);
     RunPlan {
         lease: LeasePlan {
             timeline: line,
@@ -297,7 +302,7 @@ fn plan(args: &RunOptions) -> RunPlan {
             KillModeArg::Mixed => KillMode::Mixed,
         },
         runs_once: args.once || args.every.is_some() || args.lock.once_per.is_some(),
-        accepted: Accepted::new(&args.success_exit),
+        accepted: AcceptedStatuses::new(&args.success_exit),
         leftovers: match args.leftovers {
             LeftoversArg::Wait => Leftovers::Wait,
             // A worker may give each task a group of its own, which must not run beside the standby.
@@ -308,7 +313,7 @@ fn plan(args: &RunOptions) -> RunPlan {
     }
 }
 
-fn epilogue(args: &RunOptions, settings: Option<&config::Settings>) -> Epilogue {
+fn epilogue_from(args: &RunOptions, settings: Option<&config::Settings>) -> Epilogue {
     Epilogue {
         key: args.lock.key.clone(),
         report: args.report.clone(),
@@ -324,7 +329,7 @@ fn epilogue(args: &RunOptions, settings: Option<&config::Settings>) -> Epilogue 
     }
 }
 
-fn policy(args: &RunOptions) -> RunPolicy {
+fn policy_from(args: &RunOptions) -> RunPolicy {
     let mut policy = RunPolicy {
         tries: args.tries,
         grace: args.grace,
@@ -336,7 +341,7 @@ fn policy(args: &RunOptions) -> RunPolicy {
 
     if let Some(hosts) = &args.prefer {
         let this_host = config::claimant(&[], None).host;
-        policy.preference = Preference::of(hosts, &this_host);
+        policy.preference = Preference::for_host(hosts, &this_host);
         policy.preferred_host = Preference::names(hosts).next().map(str::to_owned);
     }
     policy
@@ -344,7 +349,7 @@ fn policy(args: &RunOptions) -> RunPolicy {
 
 /// Returns the given options to warn about if `--reentrant` runs the command under the lease of an
 /// enclosing job. The command replaces this process then, so this `--timeout` would not stop it.
-fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
+fn options_needing_own_lease(args: &RunOptions) -> Vec<&'static str> {
     // No `..` here: a new field must not compile until it has its place in this list.
     let RunOptions {
         timeout,
@@ -443,11 +448,14 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
 
     let mut words = Vec::new();
     if lock.ttl.get() != Ttl::DEFAULT {
-        words.extend(["--ttl".to_owned(), output::duration_word(lock.ttl.get())]);
+        words.extend([
+            "--ttl".to_owned(),
+            output::format_duration_option(lock.ttl.get()),
+        ]);
     }
-    for (option, length) in [("--timeout", timeout), ("--kill-after", kill_after)] {
-        if let Some(length) = length {
-            words.extend([option.to_owned(), output::duration_word(*length)]);
+    for (option, duration) in [("--timeout", timeout), ("--kill-after", kill_after)] {
+        if let Some(duration) = duration {
+            words.extend([option.to_owned(), output::format_duration_option(*duration)]);
         }
     }
 

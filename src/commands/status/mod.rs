@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Error;
 
-use super::listing::{self, FormerKeys, RowFilter, each_page, each_row, schedules, waiters};
+use super::listing::{
+    self, FormerKeys, RowFilter, for_each_page, for_each_row, schedules, waiters,
+};
 use super::session::Session;
 use super::watch::watch;
 use crate::cli::StatusArgs;
@@ -18,7 +20,7 @@ use crate::views::StatusRow;
 use crate::views::status::{Diagnosed, ScheduleJson, ServiceJson};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
-    let filter = RowFilter::of(args);
+    let filter = RowFilter::from_args(args);
     if args.check {
         return monitoring::check(session, args, &filter);
     }
@@ -60,12 +62,13 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     let waiters = waiters(session, filter)?;
 
     let mut array = output::JsonArray::default();
-    let all_held = each_page(session, filter, |rows| {
+    let all_held = for_each_page(session, filter, |rows| {
         let mut text = String::new();
         for row in &rows {
             let waiters = waiters.get(&row.grant.key).map_or(&[][..], Vec::as_slice);
             let diagnosis = diagnoses.get(&row.grant.key);
-            text += &array.element(&Diagnosed::new(StatusRow::new(row, waiters), diagnosis))?;
+            text +=
+                &array.format_element(&Diagnosed::new(StatusRow::new(row, waiters), diagnosis))?;
         }
         Ok(output::print(&text)?)
     })?;
@@ -74,7 +77,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     for schedule in schedules(session, filter)? {
         let diagnosis = diagnoses.get(schedule.job.key());
         let row = Diagnosed::new(ScheduleJson::new(&schedule, now), diagnosis);
-        output::print(&array.element(&row)?)?;
+        output::print(&array.format_element(&row)?)?;
     }
 
     // A service that has a lease is in the array already.
@@ -82,23 +85,27 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         if overview.is_idle(key) {
             let diagnosis = diagnoses.get(key);
             let row = Diagnosed::new(ServiceJson::new(service, diagnosis), diagnosis);
-            output::print(&array.element(&row)?)?;
+            output::print(&array.format_element(&row)?)?;
         }
     }
 
-    output::print(&array.end())?;
+    output::print(&array.closing_text())?;
     Ok(all_held)
 }
 
 /// Prints the keys, including those that only have a schedule or a service. `--all` appends the history-only keys.
 fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
-    let all_held = each_row(session, filter, |row| {
+    let all_held = for_each_row(session, filter, |row| {
         keys.insert(row.grant.key);
     })?;
     let mut declared = session.ask(|store| store.declarations(filter.only_key()))?;
-    declared.schedules.retain(|it| filter.shows_schedule(it));
-    declared.services.retain(|it| filter.shows_service(it));
+    declared
+        .schedules
+        .retain(|schedule| filter.shows_schedule(schedule));
+    declared
+        .services
+        .retain(|service| filter.shows_service(service));
     keys.extend(declared.keys().cloned());
 
     let lines: String = keys.iter().map(|key| format!("{key}\n")).collect();
@@ -108,7 +115,7 @@ fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> R
         args.all && filter.keys.is_empty() && args.host.is_none() && !args.expired;
     if wants_former_keys {
         // Print each batch immediately: shell completion times out after a second and uses what has arrived.
-        listing::each_batch_of_keys(session, |batch| {
+        listing::for_each_batch_of_keys(session, |batch| {
             let mut lines = String::new();
             for key in batch {
                 if filter.shows_key(&key) && keys.insert(key.clone()) {
@@ -137,10 +144,10 @@ fn log_versions(session: &mut Session, filter: &RowFilter) -> Result<(), Error> 
         limit: 1000,
         ..Query::default()
     };
-    for entry in session.optional(|store| store.history(&recent))? {
+    for entry in session.ask_if_permitted(|store| store.history(&recent))? {
         note_lease(entry.claimant, entry.grant, entry.acquired_at);
     }
-    each_row(session, filter, |row| {
+    for_each_row(session, filter, |row| {
         note_lease(row.claimant, row.grant, row.acquired_at)
     })?;
 

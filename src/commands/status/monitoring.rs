@@ -20,17 +20,17 @@ pub(super) fn check(
     args: &StatusArgs,
     filter: &RowFilter,
 ) -> Result<Exit, Error> {
-    let result = judge(session, args, filter)
+    let result = check_result(session, args, filter)
         .unwrap_or_else(|error| CheckResult::unknown(format!("{error:#}")));
     if args.store.quiet && result.level() == Level::Ok {
         return Ok(Exit::SUCCESS);
     }
 
-    output::print(&views::check::line(&result))?;
+    output::print(&views::check::status_line(&result))?;
     Ok(Exit::after_alarm(result.level()))
 }
 
-fn judge(
+fn check_result(
     mut session: Session,
     args: &StatusArgs,
     filter: &RowFilter,
@@ -44,12 +44,14 @@ fn judge(
             let last = last_success(&mut session, key, max_age, &overview)?;
             let obstacle = match last {
                 SuccessAge::Recent(_) => None,
-                SuccessAge::OlderThan(..) | SuccessAge::Never => obstacle(&mut session, key)?,
+                SuccessAge::OlderThan(..) | SuccessAge::Never => {
+                    describe_obstacle(&mut session, key)?
+                }
             };
             result.add_success(key, last, obstacle, overview.diagnoses.get(key));
         }
     } else {
-        result.add_troubles(&overview, own_key(filter).as_ref());
+        result.add_troubles(&overview, enclosing_key(filter).as_ref());
     }
 
     if let Some(limit) = args.max_skips {
@@ -62,7 +64,7 @@ fn judge(
 
 /// Returns the key that this check runs under, unless the user has named keys. That key is ignored:
 /// a scheduled check fails on every alarm, and would then keep reporting its own failure.
-fn own_key(filter: &RowFilter) -> Option<Key> {
+fn enclosing_key(filter: &RowFilter) -> Option<Key> {
     if !filter.keys.is_empty() {
         return None;
     }
@@ -91,10 +93,10 @@ fn last_success(
 }
 
 /// Describes what keeps a job from running, if anything does.
-fn obstacle(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
+fn describe_obstacle(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
     let mut rows = session.rows(key)?;
     rows.retain(|row| row.state != State::Done);
-    let Some(text) = foremost(&rows).map(sentences::obstacle) else {
+    let Some(text) = foremost(&rows).map(sentences::describe_obstacle) else {
         return Ok(None);
     };
 

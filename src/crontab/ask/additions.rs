@@ -1,9 +1,9 @@
 //! The lines that `--install` offers to add to a converted crontab.
 
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::read::alert::{mailto_without_recipient, mentions_alert};
+use crate::crontab::read::alert::{mentions_alert, why_mail_reaches_nobody};
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
 
@@ -31,7 +31,7 @@ impl Table<'_> {
 
     /// Returns the line that makes all jobs prefer a host, unless the crontab has a preference or its
     /// cron would not pass the variable on.
-    pub(crate) fn line_to_prefer(&self, host: &str) -> Option<Addition> {
+    pub(crate) fn preference_line(&self, host: &str) -> Option<Addition> {
         if self.format == Format::Busybox || self.has_preference() {
             return None;
         }
@@ -49,7 +49,7 @@ impl Table<'_> {
 
     /// Returns the line for `dblock alert`, unless the crontab has one. It follows the last job that a
     /// conversion may have written, so that it has that job's user, variables and store.
-    pub(crate) fn line_to_alert(&self) -> Option<AlertOffer> {
+    pub(crate) fn alert_offer(&self) -> Option<AlertOffer> {
         if self.jobs.iter().any(mentions_alert) {
             return None;
         }
@@ -58,7 +58,7 @@ impl Table<'_> {
             .scheduled_lines()
             .filter(|(job, _)| job.marker.is_none())
             .last()?;
-        if let Some(why) = mailto_without_recipient(job) {
+        if let Some(why) = why_mail_reaches_nobody(job) {
             return Some(AlertOffer::WouldReachNobody { why });
         }
 
@@ -66,10 +66,10 @@ impl Table<'_> {
         if let Some(user) = job.user {
             words.push(user.to_owned());
         }
-        words.push(job.written(locked.program).to_owned());
+        words.push(job.source_text(locked.program).to_owned());
         words.push("alert".to_owned());
         for option in locked.options.iter().filter(|option| option.is_connection) {
-            words.push(option.alone(job.command));
+            words.push(option.text_without_cluster(job.command));
         }
 
         Some(AlertOffer::Line(Addition {
@@ -79,7 +79,7 @@ impl Table<'_> {
     }
 
     /// Returns the text with these lines added.
-    pub(crate) fn with(&self, additions: &[Addition]) -> String {
+    pub(crate) fn text_with_additions(&self, additions: &[Addition]) -> String {
         let mut text = String::new();
         push_additions(&mut text, additions, 0);
         for (number, line) in (1..).zip(&self.lines) {
@@ -89,10 +89,10 @@ impl Table<'_> {
         text
     }
 
-    fn scheduled_lines(&self) -> impl Iterator<Item = (&JobLine<'_>, Locked<'_>)> {
+    fn scheduled_lines(&self) -> impl Iterator<Item = (&JobLine<'_>, LockedCommand<'_>)> {
         self.jobs
             .iter()
-            .filter_map(|job| Some((job, Locked::of(job)?)))
+            .filter_map(|job| Some((job, LockedCommand::parse(job)?)))
             .filter(|(_, locked)| locked.option("every").is_some())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::proposals::{OneHost, Proposal};
+use super::proposals::{OneHostSetup, Proposal};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::in_background;
@@ -20,7 +20,7 @@ pub(crate) struct Answers(BTreeMap<usize, JobAnswer>);
 
 enum JobAnswer {
     Skip,
-    Lock(OneHost),
+    Lock(OneHostSetup),
 }
 
 /// The crontab that some answers lead to.
@@ -56,7 +56,8 @@ impl Answers {
         if let Some(JobAnswer::Lock(lock)) = self.0.get_mut(&line) {
             key.clone_into(&mut lock.key);
         } else {
-            self.0.insert(line, JobAnswer::Lock(OneHost::with_key(key)));
+            self.0
+                .insert(line, JobAnswer::Lock(OneHostSetup::with_key(key)));
         }
     }
 

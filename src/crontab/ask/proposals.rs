@@ -1,16 +1,18 @@
 //! What `--install` proposes for each job, and why.
 
 use super::changes::shown_line;
-use crate::crontab::check::host_checks::{IF_IT_PICKS_ONE_HOST, describe_host_check, host_check};
-use crate::crontab::check::review::{Review, doubtful_conversions};
-use crate::crontab::check::status::wrong_statuses;
+use crate::crontab::check::host_checks::{
+    IF_IT_PICKS_ONE_HOST, describe_host_check, find_host_check,
+};
+use crate::crontab::check::review::{Review, review_conversions};
+use crate::crontab::check::status::check_hidden_statuses;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::{Doubt, doubts};
+use crate::crontab::judge::doubts::{Doubt, find_doubts};
 use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::directives::named_key;
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::{Locked, mentions_dblock};
+use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
 use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
@@ -44,21 +46,21 @@ pub(crate) struct Proposal {
     /// Whether a person has been asked.
     pub is_answered: bool,
     /// What the answer "one host" has to record, if anything.
-    pub(super) for_one_host: Option<OneHost>,
+    pub(super) for_one_host: Option<OneHostSetup>,
     /// Whether an answer other than "one host" is recorded as `# dblock: skip`.
     pub can_be_marked: bool,
 }
 
 /// How a doubtful job runs on one host.
 #[derive(Clone, Debug)]
-pub(super) struct OneHost {
+pub(super) struct OneHostSetup {
     pub key: String,
     /// Further options of `dblock run`, each preceded by a space.
     pub options: String,
     pub in_background: bool,
 }
 
-impl OneHost {
+impl OneHostSetup {
     pub(super) fn with_key(key: &str) -> Self {
         Self {
             key: key.to_owned(),
@@ -74,33 +76,33 @@ pub(crate) fn propose(
     options: &ConvertOptions<'_>,
     host: &dyn CronHost,
 ) -> Result<Vec<Proposal>, LineNote> {
-    let mut keys = Keys::of(table);
-    let mut reviews = doubtful_conversions(table, host);
+    let mut keys = Keys::from_table(table);
+    let mut reviews = review_conversions(table, host);
     let was_converted = table.has_locked_job();
 
     let mut proposals = Vec::new();
     for job in &table.jobs {
         let review = reviews.remove(&job.line);
-        let locked = Locked::of(job);
+        let locked = LockedCommand::parse(job);
         let skip_applies = match &locked {
             Some(locked) => locked.yields_to_skip_in_install(job),
             None => job.is_skipped(),
         };
 
         let proposal = if skip_applies {
-            routine(job, Placement::EveryHost, "its comment says so")
+            hidden_proposal(job, Placement::EveryHost, "its comment says so")
         } else if let Some(locked) = locked
             && let Some(review) = review
         {
-            for_converted_job(job, &locked, review)
+            proposal_for_converted_job(job, &locked, review)
         } else if mentions_dblock(job) {
-            routine(job, Placement::Unchanged, "it already uses dblock")
+            hidden_proposal(job, Placement::Unchanged, "it already uses dblock")
         } else if let Some(times) = times_of(job)? {
-            for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
+            proposal_for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
         } else {
             Proposal {
                 is_routine: was_converted,
-                ..settled(job, Placement::EveryHost, "it has no due times")
+                ..final_proposal(job, Placement::EveryHost, "it has no due times")
             }
         };
         proposals.push(proposal);
@@ -130,13 +132,13 @@ pub(crate) fn remarks_on_proposed_lines(
 
     let text = lines.join("\n");
     match Table::read(&text, Some(table.format), host) {
-        Ok(proposed) => wrong_statuses(&proposed, host),
+        Ok(proposed) => check_hidden_statuses(&proposed, host),
         Err(_) => Vec::new(),
     }
 }
 
 /// Returns a proposal that leaves nothing to ask.
-fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
+fn final_proposal(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     Proposal {
         line: job.line,
         text: shown_line(job),
@@ -155,19 +157,19 @@ fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
 }
 
 /// Returns a proposal that leaves nothing to ask, and is not shown to the user.
-fn routine(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
+fn hidden_proposal(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     Proposal {
         is_routine: true,
-        ..settled(job, placement, reason)
+        ..final_proposal(job, placement, reason)
     }
 }
 
 impl Table<'_> {
     /// Returns whether a comment makes `--install` take the lock off a job.
     pub(crate) fn has_job_to_unlock(&self) -> bool {
-        self.jobs
-            .iter()
-            .any(|job| Locked::of(job).is_some_and(|locked| locked.yields_to_skip_in_install(job)))
+        self.jobs.iter().any(|job| {
+            LockedCommand::parse(job).is_some_and(|locked| locked.yields_to_skip_in_install(job))
+        })
     }
 
     /// Returns a checksum of the jobs, and of the comments that tell dblock what to do with them.
@@ -195,8 +197,12 @@ fn checksum(job: &JobLine<'_>) -> u32 {
 
 /// A job that is under the lock stays there unless the user says otherwise, because without the
 /// lock it would run on every host.
-fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
-    let mut proposal = settled(job, Placement::OneHost, "it is already converted");
+fn proposal_for_converted_job(
+    job: &JobLine<'_>,
+    locked: &LockedCommand<'_>,
+    review: Review,
+) -> Proposal {
+    let mut proposal = final_proposal(job, Placement::OneHost, "it is already converted");
     if let Some(doubt) = review.doubt
         && remedies::may_need_no_lock(doubt)
         && let Some(key) = locked.value("key")
@@ -211,7 +217,7 @@ fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> 
         }
         proposal.is_open = true;
         proposal.can_be_marked = true;
-        proposal.for_one_host = Some(OneHost::with_key(key));
+        proposal.for_one_host = Some(OneHostSetup::with_key(key));
     } else {
         proposal.is_routine = review.texts.is_empty();
         proposal.reasons.extend(review.texts);
@@ -219,30 +225,30 @@ fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> 
     proposal
 }
 
-fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineNote> {
+fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineNote> {
     let job = wrapper.job;
     let JobKey { key, had_password } = wrapper.key(keys)?;
     if job.directive.is_some() {
         return Ok(Proposal {
             is_new: true,
-            ..settled(job, Placement::OneHost, "its comment says so")
+            ..final_proposal(job, Placement::OneHost, "its comment says so")
         });
     }
 
-    let doubts = doubts(job, wrapper.host);
+    let doubts = find_doubts(job, wrapper.host);
     let mut proposal = Proposal {
         is_new: true,
         // If a program such as Ansible manages the line, that program decides, so do not ask.
         is_open: job.marker.is_none(),
         // The next deployment would remove a `# dblock: skip` comment inside a managed block.
         can_be_marked: job.marker.is_none_or(Marker::is_of_one_job),
-        line_instead: remedies::line_instead(&doubts, wrapper),
-        ..settled(job, Placement::OneHost, NO_DOUBT)
+        line_instead: remedies::replacement_line(&doubts, wrapper),
+        ..final_proposal(job, Placement::OneHost, NO_DOUBT)
     };
 
     if let Some(&gravest) = doubts.first() {
         proposal.placement = remedies::placement(gravest);
-        proposal.reasons = reasons(gravest, &doubts);
+        proposal.reasons = describe_doubts(gravest, &doubts);
         // Record no answer for a script that looks for a copy of itself: the `# dblock:` comment
         // would silence the warning from --check.
         let is_only_a_warning = matches!(gravest, Doubt::LooksForItself(_));
@@ -250,16 +256,16 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
             // Some hosts may get the suggested line and others the answer "one host", so both need
             // the same key.
             let shows_line = proposal.line_instead.is_some();
-            proposal.for_one_host = Some(OneHost {
+            proposal.for_one_host = Some(OneHostSetup {
                 key: if shows_line { wrapper.fixed_key() } else { key },
-                options: remedies::options(&doubts),
+                options: remedies::required_options(&doubts),
                 in_background: doubts.contains(&Doubt::Dispatcher),
             });
         }
     }
 
     let leads_to_lock = proposal.placement == Placement::OneHost || proposal.line_instead.is_some();
-    if leads_to_lock && let Some(check) = host_check(&job.tokens) {
+    if leads_to_lock && let Some(check) = find_host_check(&job.tokens) {
         if doubts.is_empty() {
             proposal.reasons.clear();
         }
@@ -272,13 +278,15 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
     }
 
     if had_password {
-        proposal.reasons.insert(0, remedies::OF_NEW_KEY.to_owned());
+        proposal
+            .reasons
+            .insert(0, remedies::CHANGED_KEY_WARNING.to_owned());
     }
     Ok(proposal)
 }
 
 /// Returns the doubts as clauses, with the remedies that suit the proposal.
-fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
+fn describe_doubts(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
     let descriptions = doubts.iter().map(Doubt::to_string);
     match remedies::placement(gravest) {
         Placement::EveryHost => descriptions.collect(),
@@ -293,12 +301,12 @@ fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
 impl Proposal {
     /// Returns whether the user has to confirm the proposal, although dblock has no doubt about the
     /// job.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub(crate) fn needs_only_confirmation(&self) -> bool {
         self.is_open && self.reasons == [NO_DOUBT]
     }
 
     /// Takes an answer that a person has given on this host or on another.
-    pub(crate) fn answer(&mut self, runs_on_one_host: bool) {
+    pub(crate) fn apply_answer(&mut self, runs_on_one_host: bool) {
         self.is_answered = true;
         if runs_on_one_host {
             self.placement = Placement::OneHost;

@@ -20,7 +20,7 @@ pub(crate) struct StoredJob {
     pub is_only_here: bool,
 }
 
-/// A doubt about the key of a job that only the user can settle.
+/// A doubt about the key of a job that only the user can clear up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeyDoubt {
     /// Another key has the job's name and times. If both keys are for one job, the job runs twice.
@@ -76,12 +76,12 @@ impl<'a> StoredJobs<'a> {
         let namesakes = self.by_name.get(without_checksum(key))?;
         let twin = namesakes
             .iter()
-            .find(|stored| !stored.is_only_here && has_times_of(stored, job))?;
+            .find(|stored| !stored.is_only_here && has_same_times(stored, job))?;
         Some(KeyDoubt::Twin(twin.key.clone()))
     }
 
     /// Returns the jobs that this crontab has declared and no longer has, in the order of their keys.
-    pub(crate) fn gone(&self) -> Vec<&'a StoredJob> {
+    pub(crate) fn removed_jobs(&self) -> Vec<&'a StoredJob> {
         let mut gone: Vec<_> = self
             .by_name
             .values()
@@ -102,7 +102,7 @@ impl<'a> StoredJobs<'a> {
     }
 }
 
-fn has_times_of(stored: &StoredJob, job: &ExpectedJob<'_>) -> bool {
+fn has_same_times(stored: &StoredJob, job: &ExpectedJob<'_>) -> bool {
     let (Some(fields), Every::Calendar(own)) = (&stored.fields, &job.every) else {
         return false;
     };

@@ -8,23 +8,23 @@
 
 use super::calls::advice_on_calls;
 use super::host_checks::advice_on_host_check;
-use super::passwords::mailed_passwords;
-use super::preferences::useless_preferences;
-use super::status::wrong_statuses;
-use super::variables::refused_variables;
+use super::passwords::check_mailed_passwords;
+use super::preferences::check_preferences;
+use super::status::check_hidden_statuses;
+use super::variables::check_refused_variables;
 use crate::cli::{self, OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::{Advice, LineNote};
-use crate::crontab::read::alert::{Discarded, discarded_alerts};
+use crate::crontab::read::alert::{Discarded, why_alerts_are_discarded};
 use crate::crontab::read::directives::named_keys;
-use crate::crontab::read::locked::{Locked, mentions_dblock};
-use crate::crontab::read::scheduled::{scheduled, times_of};
+use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
+use crate::crontab::read::scheduled::{scheduled_lines_by_job, times_of};
 use crate::crontab::read::table::Table;
 use crate::durations;
 use crate::schedule::Every;
 
 /// Returns the advice, in the order of its lines.
-pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
+pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let named = named_keys(table);
     let on_calls = table
         .jobs
@@ -35,30 +35,30 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
         .iter()
         .filter_map(|job| advice_on_host_check(job, &named));
 
-    let notes = unheard_alerts(table)
-        .chain(refused_variables(table))
-        .chain(mailed_passwords(table))
-        .chain(useless_preferences(table, host))
-        .chain(unreadable_times(table))
-        .chain(stray_comments(table))
-        .chain(ignored_zones(table))
-        .chain(options_without_every(table))
-        .chain(variables_as_programs(table))
-        .chain(ttls_beyond_the_next_run(table))
-        .chain(archivers_without_exec(table))
-        .chain(services_that_wait(table))
+    let notes = check_alert_delivery(table)
+        .chain(check_refused_variables(table))
+        .chain(check_mailed_passwords(table))
+        .chain(check_preferences(table, host))
+        .chain(check_unreadable_times(table))
+        .chain(check_stray_comments(table))
+        .chain(check_ignored_zones(table))
+        .chain(check_options_without_every(table))
+        .chain(check_variables_as_programs(table))
+        .chain(check_ttls_beyond_next_run(table))
+        .chain(check_archivers_without_exec(table))
+        .chain(check_waiting_services(table))
         .chain(on_calls)
         .chain(on_host_checks);
 
     let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
-    advice.extend(wrong_statuses(table, host));
+    advice.extend(check_hidden_statuses(table, host));
     advice.sort_by_key(|advice| advice.note.line);
     advice
 }
 
-fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let (why, remedy) = match discarded_alerts(job)? {
+        let (why, remedy) = match why_alerts_are_discarded(job)? {
             Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above it"),
             Discarded::VariableInMailto => (
                 "cron does not expand the variable in MAILTO, unless it is a recent cronie",
@@ -77,11 +77,11 @@ fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
     })
 }
 
-fn unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let why = times_of(job).err()?.text;
         let is_reported_as_mistake =
-            Locked::of(job).is_some_and(|locked| locked.option("every").is_some());
+            LockedCommand::parse(job).is_some_and(|locked| locked.option("every").is_some());
         if is_reported_as_mistake {
             return None;
         }
@@ -89,9 +89,9 @@ fn unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> 
     })
 }
 
-fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let text = if job.is_directive_stray && Locked::of(job).is_some() {
+        let text = if job.is_directive_stray && LockedCommand::parse(job).is_some() {
             "this comment is for a removed or commented-out entry, so it has no effect on any locked entry; \
              delete it, or if it is meant for the next job, move it down"
         } else if job.skip_owner.is_missing() && !mentions_dblock(job) {
@@ -104,9 +104,9 @@ fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
     })
 }
 
-fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
+fn check_ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
     let mut notes = Vec::new();
-    let jobs = scheduled(table).unwrap_or_default();
+    let jobs = scheduled_lines_by_job(table).unwrap_or_default();
     for lines in &jobs {
         for line in lines {
             if let Some(every) = line.every_without_ignored_zone(lines) {
@@ -132,9 +132,9 @@ fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
     notes
 }
 
-fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let locked = Locked::of(job)?;
+        let locked = LockedCommand::parse(job)?;
         if locked.option("every").is_some() {
             return None;
         }
@@ -148,9 +148,9 @@ fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
     })
 }
 
-fn variables_as_programs<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_variables_as_programs<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let program = &Locked::of(job)?.command[0];
+        let program = &LockedCommand::parse(job)?.command[0];
         if !program.is_assignment() {
             return None;
         }
@@ -164,14 +164,14 @@ fn variables_as_programs<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
     })
 }
 
-fn ttls_beyond_the_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_ttls_beyond_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let locked = Locked::of(job)?;
+        let locked = LockedCommand::parse(job)?;
         let written = locked.value("ttl")?;
         let ttl = durations::duration(written).ok()?;
-        let period = match cli::every(locked.value("every")?).ok()? {
-            Every::Calendar(calendar) => calendar.gaps().0,
-            Every::Interval(length) => length,
+        let period = match cli::parse_every(locked.value("every")?).ok()? {
+            Every::Calendar(calendar) => calendar.min_and_max_period().0,
+            Every::Interval(interval) => interval,
         };
         if ttl < period {
             return None;
@@ -187,11 +187,14 @@ fn ttls_beyond_the_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Li
 
 /// Matomo's archiver counts its own command in the output of `ps`, and allows three copies. Cron's
 /// shell, dblock, the job's shell and PHP make four. With `exec`, cron's shell is no longer one.
-fn archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let locked = Locked::of(job)?;
+        let locked = LockedCommand::parse(job)?;
 
-        let mut words = locked.command.iter().flat_map(|it| it.text.split(' '));
+        let mut words = locked
+            .command
+            .iter()
+            .flat_map(|token| token.text.split(' '));
         let is_archiver = words.any(|word| word == "core:archive");
         let has_exec = locked.before.iter().any(|word| word.text == "exec");
         if !is_archiver || has_exec {
@@ -205,9 +208,9 @@ fn archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Line
     })
 }
 
-fn services_that_wait<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_waiting_services<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let locked = Locked::of(job)?;
+        let locked = LockedCommand::parse(job)?;
         locked.option("service")?;
 
         // `@reboot` starts only one standby, and so does a line behind flock(1).

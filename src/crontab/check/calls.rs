@@ -9,7 +9,7 @@ use crate::crontab::read::locked::calls_of_dblock;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::ShellStep;
 use crate::crontab::read::usage::{
-    likely_mistakes, likely_refusal, refusal, refusal_of_stray_word,
+    certain_usage_error, likely_mistakes, likely_usage_error, stray_word_error,
 };
 
 /// With bash's `<(…)`, the words of a command go on after a bracket, so its calls cannot be read.
@@ -19,13 +19,13 @@ pub(super) fn has_process_substitution(job: &JobLine<'_>) -> bool {
 
 /// Returns the usage error of a call, if that makes the check fail.
 pub(super) fn mistake_in_call(job: &JobLine<'_>, call: &ShellStep) -> Option<String> {
-    if let Some(why) = refusal(&call.words[1..]) {
+    if let Some(why) = certain_usage_error(&call.words[1..]) {
         return Some(why);
     }
     if !has_substitution(call) {
         return None;
     }
-    refusal_of_stray_word(&expanded_arguments(job, call))
+    stray_word_error(&expanded_arguments(job, call))
 }
 
 pub(super) fn advice_on_calls(
@@ -41,14 +41,15 @@ pub(super) fn advice_on_calls(
         // Earlier releases accept such a line, so the check gives advice and does not fail.
         if has_substitution(&call)
             && !has_process_substitution(job)
-            && let Some(why) = likely_refusal(&call.words[1..], &arguments)
+            && let Some(why) = likely_usage_error(&call.words[1..], &arguments)
             && mistake_in_call(job, &call).is_none()
         {
             advice.push(format!("dblock would probably exit with 64: {why}"));
         }
 
-        let is_missing =
-            |name: &str| sees_variables_of_crontab(job, &call) && !host.finds(name, job.path());
+        let is_missing = |name: &str| {
+            sees_variables_of_crontab(job, &call) && !host.finds_program(name, job.path())
+        };
         advice.extend(likely_mistakes(&arguments, is_missing));
     }
     advice.into_iter().map(|text| job.note(text)).collect()

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::crontab::note::LineNote;
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::steps::flocked_files;
 use crate::crontab::read::table::Table;
 use crate::durations;
@@ -13,7 +13,10 @@ use crate::system::shell::quote;
 
 /// Returns a note for each file that several jobs of a converted crontab lock. It is about the first
 /// of their lines, and `number` gives the numbers by which the user knows the others.
-pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) -> Vec<LineNote> {
+pub(crate) fn check_shared_flocks(
+    table: &Table<'_>,
+    number: impl Fn(usize) -> usize,
+) -> Vec<LineNote> {
     let mut jobs_by_file: BTreeMap<String, Vec<&JobLine<'_>>> = BTreeMap::new();
     for job in &table.jobs {
         for file in flocked_files(&job.tokens) {
@@ -59,12 +62,12 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
 }
 
 fn key_of(job: &JobLine<'_>) -> Option<String> {
-    Locked::of(job)?.value("key").map(str::to_owned)
+    LockedCommand::parse(job)?.value("key").map(str::to_owned)
 }
 
 /// Returns the longest `--ttl` of these entries, as it is written.
 fn longest_ttl(jobs: &[&JobLine<'_>]) -> Option<String> {
     jobs.iter()
-        .filter_map(|job| Locked::of(job)?.value("ttl").map(str::to_owned))
+        .filter_map(|job| LockedCommand::parse(job)?.value("ttl").map(str::to_owned))
         .max_by_key(|ttl| durations::duration(ttl).ok())
 }

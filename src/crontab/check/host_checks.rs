@@ -8,10 +8,10 @@ use crate::crontab::judge::roles::{asks_for_role, does_work, is_test};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{NamedKeys, named_key};
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::steps;
+use crate::crontab::read::steps::parse_steps;
 use crate::crontab::read::syntax::AndOr;
 
 /// The condition under which the job runs only once without the lock.
@@ -20,14 +20,14 @@ pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str = "if that check already
 const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
 
 pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
-    let locked = Locked::of(job)?;
+    let locked = LockedCommand::parse(job)?;
     // Without these options, the success of one host keeps no other from running the job.
-    let can_use_up_run = locked.value("every").is_some() || locked.runs_once();
+    let can_use_up_run = locked.value("every").is_some() || locked.has_once_option();
     if !can_use_up_run || is_covered_by_doubt(job, &locked, named) {
         return None;
     }
 
-    let finding = describe_host_check(&host_check(locked.command)?);
+    let finding = describe_host_check(&find_host_check(locked.command)?);
     if locked.may_skip_starts(job) {
         return Some(job.note(format!("{finding}; {SEE_MANUAL}")));
     }
@@ -39,15 +39,15 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
 }
 
 /// Returns the name of what seems to check the host before a job. Only two patterns are known.
-pub(in crate::crontab) fn host_check(command: &[ShellToken]) -> Option<String> {
-    scripts::find(command, &|script| {
-        check_with_exit(script).or_else(|| request_for_role(script))
+pub(in crate::crontab) fn find_host_check(command: &[ShellToken]) -> Option<String> {
+    scripts::find_in_scripts(command, &|script| {
+        host_check_with_exit(script).or_else(|| host_check_by_request(script))
     })
 }
 
 /// `CHECK || exit 0; JOB`
-fn check_with_exit(script: Script<'_>) -> Option<String> {
-    let last_work = script.list.iter().rposition(|it| has_work(it.tokens))?;
+fn host_check_with_exit(script: Script<'_>) -> Option<String> {
+    let last_work = script.list.iter().rposition(|part| has_work(part.tokens))?;
     script.list[..last_work].iter().find_map(name_of_check)
 }
 
@@ -56,14 +56,19 @@ fn name_of_check(and_or: &AndOr<'_>) -> Option<String> {
     let [.., check, exit] = &and_or.pipelines[..] else {
         return None;
     };
-    let skips_job = exit.runs_on_failure && exit.tokens.iter().map(|it| &it.text).eq(["exit", "0"]);
+    let skips_job = exit.runs_on_failure
+        && exit
+            .tokens
+            .iter()
+            .map(|token| &token.text)
+            .eq(["exit", "0"]);
 
     // The date is the same on each host.
     let asks_date = check
         .tokens
         .iter()
-        .any(|it| it.has_substitution() && it.text.contains("date "));
-    let step = steps(check.tokens).into_iter().next()?;
+        .any(|token| token.has_substitution() && token.text.contains("date "));
+    let step = parse_steps(check.tokens).into_iter().next()?;
     let is_check = (does_work(&step) || is_test(&step)) && !asks_date;
     if !skips_job || !is_check {
         return None;
@@ -77,7 +82,7 @@ fn name_of_check(and_or: &AndOr<'_>) -> Option<String> {
 }
 
 /// `curl URL/primary && JOB`
-fn request_for_role(script: Script<'_>) -> Option<String> {
+fn host_check_by_request(script: Script<'_>) -> Option<String> {
     let mut steps = script.steps();
     let request = steps.find(asks_for_role)?;
     let precedes_work = steps.any(|step| does_work(&step));
@@ -91,7 +96,7 @@ pub(in crate::crontab) fn describe_host_check(program: &str) -> String {
 }
 
 /// Returns whether the user gets the doubt about a test of its own, or has answered that in `--install`.
-fn is_covered_by_doubt(job: &JobLine<'_>, locked: &Locked<'_>, named: &NamedKeys) -> bool {
+fn is_covered_by_doubt(job: &JobLine<'_>, locked: &LockedCommand<'_>, named: &NamedKeys) -> bool {
     // The answer "one" puts the generated key into a comment. Any other comment may be about something else.
     let is_answered = named_key(job).is_some_and(|key| looks_generated(&key));
     has_own_test(locked.command)

@@ -9,12 +9,12 @@ use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::directives::{NamedKeys, named_keys};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
-use crate::crontab::read::locked::{Locked, calls_of_dblock};
-use crate::crontab::read::scheduled::{ScheduledLine, scheduled};
+use crate::crontab::read::locked::{LockedCommand, calls_of_dblock};
+use crate::crontab::read::scheduled::{ScheduledLine, scheduled_lines_by_job};
 use crate::crontab::read::table::Table;
 
 /// Returns the problems, in the order of their lines.
-pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+pub(crate) fn find_mistakes(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut problems = table.errors.clone();
     let mut refused_lines = HashSet::new();
     let named = named_keys(table);
@@ -23,21 +23,21 @@ pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             problems.push(job.note(format!("dblock would exit with 64: {why}")));
             refused_lines.insert(job.line);
         }
-        problems.extend(job.warning_of_cut());
-        if let Some(locked) = Locked::of(job) {
+        problems.extend(job.percent_cut_warning());
+        if let Some(locked) = LockedCommand::parse(job) {
             problems.extend(locked.warning_of_unlocked_part(job));
         }
-        problems.extend(cannot_start(job, host));
+        problems.extend(why_cannot_start(job, host));
     }
 
-    match scheduled(table) {
+    match scheduled_lines_by_job(table) {
         Ok(jobs) => {
-            for mismatch in every_mismatches(&jobs) {
+            for mismatch in check_every_fits_times(&jobs) {
                 if !refused_lines.contains(&mismatch.line) {
                     problems.push(mismatch);
                 }
             }
-            problems.extend(shared_keys(&jobs));
+            problems.extend(check_shared_keys(&jobs));
         }
         Err(problem) => problems.push(problem),
     }
@@ -57,24 +57,24 @@ fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Opt
         return Some(why);
     }
 
-    let launch = Launch::of(job, &Locked::of(job)?)?;
-    match host.store(&launch) {
+    let launch = Launch::from_locked(job, &LockedCommand::parse(job)?)?;
+    match host.store_setting(&launch) {
         StoreSetting::Refused(why) => Some(why),
         _ => None,
     }
 }
 
 /// Returns why a line's dblock would not start, or could not log in.
-fn cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+fn why_cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
     let program = &job.tokens[position_of_dblock(&job.tokens)?].text;
-    if !program.contains(['$', '~']) && !host.finds(program, job.path()) {
+    if !program.contains(['$', '~']) && !host.finds_program(program, job.path()) {
         let path = job.path();
         return Some(job.note(format!(
             "cron does not find {program} with PATH={path}; write its full path"
         )));
     }
 
-    let locked = Locked::of(job);
+    let locked = LockedCommand::parse(job);
     let config = locked
         .as_ref()
         .and_then(|locked| locked.value("config"))
@@ -85,7 +85,7 @@ fn cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
 }
 
 /// Returns a note on each line whose `--every` does not fit the time fields of its job.
-fn every_mismatches(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
+fn check_every_fits_times(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
     let mut problems = Vec::new();
     for lines in jobs {
         for line in lines {
@@ -102,7 +102,7 @@ fn every_mismatches(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
 }
 
 /// Returns a note on each job that has the key of an earlier one in the same store.
-fn shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
+fn check_shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
     let mut first_lines = HashMap::new();
     let mut problems = Vec::new();
     for ScheduledLine { job, locked, .. } in jobs.iter().filter_map(|lines| lines.first()) {

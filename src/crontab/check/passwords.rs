@@ -7,7 +7,7 @@ use crate::url::{self, UrlParts};
 const VARIABLES: [&str; 2] = ["DBLOCK_PASSWORD", "DBLOCK_URL"];
 
 /// Cron copies each variable into a header of each mail, and the command into its subject.
-pub(super) fn mailed_passwords(table: &Table<'_>) -> Vec<LineNote> {
+pub(super) fn check_mailed_passwords(table: &Table<'_>) -> Vec<LineNote> {
     let mut notes = Vec::new();
     for name in VARIABLES {
         let mut assignments = table.variables.all_values(name).to_vec();
@@ -40,7 +40,7 @@ fn has_password(name: &str, value: &str) -> bool {
         return !value.is_empty();
     }
 
-    let in_login = url::split_scheme(value).and_then(|(_, rest)| UrlParts::of(rest).password());
+    let in_login = url::split_scheme(value).and_then(|(_, rest)| UrlParts::parse(rest).password());
     in_login.is_some_and(|password| !password.is_empty())
         || url::password_in_parameter(value.as_bytes()).is_some()
 }

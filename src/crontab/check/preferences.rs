@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
-use crate::crontab::read::locked::{Locked, runs_job};
+use crate::crontab::read::locked::{LockedCommand, runs_job};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
 use crate::schedule::{Preference, is_name_of};
 
-pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+pub(super) fn check_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut notes = notes_on_variables(table, host);
     notes.extend(notes_on_commands(table, host));
     notes
@@ -41,7 +41,7 @@ fn notes_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             notes.push(LineNote::new(line, text));
         }
 
-        if let Some(text) = unmatched_host(PREFER, list, host) {
+        if let Some(text) = unmatched_host_warning(PREFER, list, host) {
             notes.push(LineNote::new(line, text));
         }
     }
@@ -52,7 +52,7 @@ fn notes_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
 fn notes_on_commands(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut notes = Vec::new();
     for job in &table.jobs {
-        let Some(locked) = Locked::of(job) else {
+        let Some(locked) = LockedCommand::parse(job) else {
             continue;
         };
         let assigned = locked
@@ -65,7 +65,7 @@ fn notes_on_commands(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             // crontab variable.
             if let Some(list) = list
                 && !list.contains(['$', '`'])
-                && let Some(text) = unmatched_host(setting, list, host)
+                && let Some(text) = unmatched_host_warning(setting, list, host)
             {
                 notes.push(job.note(text));
             }
@@ -76,7 +76,7 @@ fn notes_on_commands(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
 
 /// Returns a warning about the first name in `list` that cannot match any host, such as an IP
 /// address.
-fn unmatched_host(setting: &str, list: &str, host: &dyn CronHost) -> Option<String> {
+fn unmatched_host_warning(setting: &str, list: &str, host: &dyn CronHost) -> Option<String> {
     let name =
         Preference::names(list).find(|name| is_address(name, host) || !may_be_host_name(name))?;
 
@@ -99,5 +99,5 @@ fn is_address(name: &str, host: &dyn CronHost) -> bool {
 
 fn may_be_host_name(name: &str) -> bool {
     name.chars()
-        .all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))
+        .all(|c| c.is_alphanumeric() || "-_.".contains(c))
 }

@@ -3,15 +3,17 @@
 use std::collections::{HashMap, HashSet};
 use std::mem::discriminant;
 
-use crate::crontab::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
+use crate::crontab::host::{
+    CronHost, ShellRequirement, StoreSetting, shell_requirement, withheld_password,
+};
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
-use crate::crontab::judge::doubts::{Doubt, doubts};
+use crate::crontab::judge::doubts::{Doubt, find_doubts};
 use crate::crontab::note::LineNote;
-use crate::crontab::read::command::is_plain;
+use crate::crontab::read::command::can_run_without_shell;
 use crate::crontab::read::directives::{named_keys, options_in_comment};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
-use crate::crontab::read::locked::{Locked, mentions_dblock};
+use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
 use crate::crontab::read::naming;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
@@ -21,15 +23,17 @@ use crate::crontab::write::remedies;
 /// Returns the mentions, in the order of their lines.
 pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut mentions = table.warnings.clone();
-    mentions.extend(missing_settings(table, host));
+    mentions.extend(check_missing_settings(table, host));
     for job in &table.jobs {
         match options_in_comment(job) {
-            Ok(_) => mentions.extend(without_user(job, host).or_else(|| without_lock(job))),
+            Ok(_) => {
+                mentions.extend(check_missing_user(job, host).or_else(|| check_missing_lock(job)))
+            }
             Err(mistake) => mentions.push(mistake),
         }
     }
 
-    for (line, review) in doubtful_conversions(table, host) {
+    for (line, review) in review_conversions(table, host) {
         for text in review.texts {
             mentions.push(LineNote::new(line, text));
         }
@@ -41,10 +45,12 @@ pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
 
 /// Returns a note on the first line that would find no store, or would miss a setting. All others
 /// are likely to have the same cause.
-pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option<LineNote> {
+pub(crate) fn check_missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option<LineNote> {
     let mut tried = HashSet::new();
     for job in &table.jobs {
-        let Some(launch) = Locked::of(job).and_then(|locked| Launch::of(job, &locked)) else {
+        let Some(launch) =
+            LockedCommand::parse(job).and_then(|locked| Launch::from_locked(job, &locked))
+        else {
             continue;
         };
 
@@ -55,8 +61,8 @@ pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option
             )));
         }
 
-        let is_new = tried.insert(launch.identity(false));
-        if is_new && host.store(&launch) == StoreSetting::Missing {
+        let is_new = tried.insert(launch.store_identity(false));
+        if is_new && host.store_setting(&launch) == StoreSetting::Missing {
             let file = host.file_for_settings(job.user);
             let text = format!("this host has no store for cron's jobs; name one in {file}");
             return Some(job.note(text));
@@ -66,7 +72,7 @@ pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option
 }
 
 /// Returns a note on a line of dblock that was copied from a user's crontab into /etc/cron.d.
-fn without_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+fn check_missing_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
     let user = job.user?;
     let is_dblock = user.rsplit('/').next() == Some("dblock");
     if !is_dblock || mentions_dblock(job) || host.has_user(user) {
@@ -77,7 +83,7 @@ fn without_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
     Some(job.note(text))
 }
 
-fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
+fn check_missing_lock(job: &JobLine<'_>) -> Option<LineNote> {
     let is_decided = job.is_skipped() || mentions_dblock(job);
     let has_due_times = matches!(times_of(job), Ok(Some(_)));
     if is_decided || !has_due_times {
@@ -105,7 +111,7 @@ pub(in crate::crontab) struct Review {
 }
 
 /// Judges each converted job by its original line. Returns the reviews by line.
-pub(in crate::crontab) fn doubtful_conversions(
+pub(in crate::crontab) fn review_conversions(
     table: &Table<'_>,
     host: &dyn CronHost,
 ) -> HashMap<usize, Review> {
@@ -121,7 +127,7 @@ pub(in crate::crontab) fn doubtful_conversions(
     for ((job, original), without_pipefail) in
         table.jobs.iter().zip(&originals.jobs).zip(&plain.jobs)
     {
-        if let Some(locked) = Locked::of(job)
+        if let Some(locked) = LockedCommand::parse(job)
             && locked.is_converted(job, &named)
         {
             let review = review_conversion(job, &locked, original, without_pipefail, host);
@@ -133,13 +139,13 @@ pub(in crate::crontab) fn doubtful_conversions(
 
 fn review_conversion(
     job: &JobLine<'_>,
-    locked: &Locked<'_>,
+    locked: &LockedCommand<'_>,
     original: &JobLine<'_>,
     without_pipefail: &JobLine<'_>,
     host: &dyn CronHost,
 ) -> Review {
-    let mut texts = differences(job, locked, host);
-    if let Some(name) = naming::name_with_password(&original.tokens)
+    let mut texts = differences_from_cron(job, locked, host);
+    if let Some(name) = naming::legacy_name_with_password(&original.tokens)
         && locked.value("key").is_some_and(|key| key.contains(&name))
     {
         texts.push("its key reveals the password that is piped into the command; give it another key, and retire this one with 'dblock retire KEY'".into());
@@ -153,12 +159,12 @@ fn review_conversion(
         return Review { texts, doubt: None };
     }
 
-    let doubt = doubts_about_both(original, without_pipefail, host)
+    let doubt = doubts_regardless_of_pipefail(original, without_pipefail, host)
         .into_iter()
         .filter(|doubt| *doubt != Doubt::TestOfResult)
         .find(|doubt| !is_remedied(*doubt, locked));
     if let Some(doubt) = doubt {
-        let mut text = format!("{doubt}; {}", remedies::of_converted(doubt));
+        let mut text = format!("{doubt}; {}", remedies::remedy_for_converted_job(doubt));
         if remedies::may_need_no_lock(doubt) && locked.may_skip_starts(job) {
             text = format!("{text}; {}", remedies::CORRECT_TIMES_FIRST);
         }
@@ -171,24 +177,28 @@ fn review_conversion(
 /// treat the whole script as one argument, which may look like a URL. The rules cannot change,
 /// because earlier versions convert by them. But dblock suggests the option, so it must not raise a
 /// doubt by itself.
-fn doubts_about_both(
+fn doubts_regardless_of_pipefail(
     original: &JobLine<'_>,
     without_pipefail: &JobLine<'_>,
     host: &dyn CronHost,
 ) -> Vec<Doubt> {
-    let mut found = doubts(original, host);
+    let mut found = find_doubts(original, host);
     if original.command != without_pipefail.command {
-        let kinds = Vec::from_iter(doubts(without_pipefail, host).iter().map(discriminant));
+        let kinds = Vec::from_iter(find_doubts(without_pipefail, host).iter().map(discriminant));
         found.retain(|doubt| kinds.contains(&discriminant(doubt)));
     }
     found
 }
 
 /// Returns in which ways a converted job is started differently than cron started it.
-fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> Vec<String> {
+fn differences_from_cron(
+    job: &JobLine<'_>,
+    locked: &LockedCommand<'_>,
+    host: &dyn CronHost,
+) -> Vec<String> {
     let mut differences = Vec::new();
     if locked.option("pass-credentials").is_none()
-        && let Some(launch) = Launch::of(job, locked)
+        && let Some(launch) = Launch::from_locked(job, locked)
         && let Some(name) = withheld_password(&launch, host)
     {
         differences.push(format!(
@@ -197,8 +207,8 @@ fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> V
     }
 
     let program = &locked.command[0].text;
-    if is_plain(job, locked.command)
-        && let Some(NeedOfShell { what, .. }) = need_of_shell(job, program, host)
+    if can_run_without_shell(job, locked.command)
+        && let Some(ShellRequirement { what, .. }) = shell_requirement(job, program, host)
     {
         let shell = job.shell();
         differences.push(format!(
@@ -208,7 +218,7 @@ fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> V
     differences
 }
 
-fn is_remedied(doubt: Doubt, locked: &Locked<'_>) -> bool {
+fn is_remedied(doubt: Doubt, locked: &LockedCommand<'_>) -> bool {
     match doubt {
         Doubt::EndsIn(_) => locked.option("success-exit").is_some(),
         Doubt::Dispatcher => locked.value("leftovers") == Some("leave"),

@@ -2,7 +2,7 @@
 
 use crate::crontab::judge::roles::does_work;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, shell_call, steps};
+use crate::crontab::read::steps::{ShellStep, parse_shell_call, parse_steps};
 use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind};
 
 /// How many scripts and groups may enclose a command that is looked at.
@@ -23,7 +23,7 @@ pub(super) struct Script<'a> {
 }
 
 /// Returns the first thing that `look` finds in a command, or in a script or group around its job.
-pub(super) fn find<T>(
+pub(super) fn find_in_scripts<T>(
     command: &[ShellToken],
     look: &impl Fn(Script<'_>) -> Option<T>,
 ) -> Option<T> {
@@ -46,7 +46,7 @@ impl<'a> Script<'a> {
 
     /// Enters only one command of each list, so the time is linear at any nesting.
     fn find_inside<T>(self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
-        let (and_or, command) = self.first_work()?;
+        let (and_or, command) = self.first_working_command()?;
         if self.depth >= DEPTH_MAX {
             return None;
         }
@@ -60,8 +60,8 @@ impl<'a> Script<'a> {
         match &command.kind {
             CommandKind::Group(list) => Script { list, ..inner }.find(look),
             CommandKind::Simple => {
-                let call = shell_call(command.tokens)?;
-                let tokens = shell::tokens(&call.script.text)?;
+                let call = parse_shell_call(command.tokens)?;
+                let tokens = shell::tokenize(&call.script.text)?;
                 let script = Script {
                     list: &syntax::parse(&tokens)?,
                     shell: &call.program.text,
@@ -76,9 +76,9 @@ impl<'a> Script<'a> {
     }
 
     /// Returns the first command that does more than prepare, and the part of the list that has it.
-    pub(super) fn first_work(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
-        let and_or = self.list.iter().find(|it| has_work(it.tokens))?;
-        let command = commands(and_or).find(|it| has_work(it.tokens))?;
+    pub(super) fn first_working_command(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
+        let and_or = self.list.iter().find(|part| has_work(part.tokens))?;
+        let command = commands(and_or).find(|command| has_work(command.tokens))?;
         Some((and_or, command))
     }
 
@@ -91,7 +91,9 @@ impl<'a> Script<'a> {
     }
 
     pub(super) fn steps(self) -> impl Iterator<Item = ShellStep> {
-        self.list.iter().flat_map(|and_or| steps(and_or.tokens))
+        self.list
+            .iter()
+            .flat_map(|and_or| parse_steps(and_or.tokens))
     }
 }
 
@@ -101,14 +103,19 @@ fn is_errexit_option(word: &str) -> bool {
 }
 
 pub(super) fn commands<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a Command<'a>> {
-    and_or.pipelines.iter().flat_map(|it| &it.commands)
+    and_or
+        .pipelines
+        .iter()
+        .flat_map(|pipeline| &pipeline.commands)
 }
 
 pub(super) fn has_work(tokens: &[ShellToken]) -> bool {
-    steps(tokens).iter().any(does_work)
+    parse_steps(tokens).iter().any(does_work)
 }
 
 /// Returns whether a command starts one of these programs.
-pub(super) fn starts(tokens: &[ShellToken], programs: &str) -> bool {
-    steps(tokens).iter().any(|step| step.is_one_of(programs))
+pub(super) fn starts_one_of(tokens: &[ShellToken], programs: &str) -> bool {
+    parse_steps(tokens)
+        .iter()
+        .any(|step| step.is_one_of(programs))
 }

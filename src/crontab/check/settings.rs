@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::launch::Launch;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
-use crate::crontab::read::times::every;
+use crate::crontab::read::times::every_value;
 
 /// The options that keep a second host from running a job which the first has just finished.
 const AGAINST_A_SECOND_RUN: [&str; 4] = ["every", "once", "once-per", "at-least"];
@@ -26,7 +26,7 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
         table
             .jobs
             .iter()
-            .filter_map(|job| Some((job, Locked::of(job)?))),
+            .filter_map(|job| Some((job, LockedCommand::parse(job)?))),
     );
     let mut uses_of_keys = HashMap::new();
     for (_, locked) in &lines {
@@ -36,9 +36,9 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
     let mut notes = Vec::new();
     let mut refusals = HashSet::new();
     for (job, locked) in &lines {
-        let launch = Launch::of(job, locked);
+        let launch = Launch::from_locked(job, locked);
         if let Some(launch) = &launch
-            && let Some(why) = host.settings_fault(launch, &options(locked))
+            && let Some(why) = host.settings_fault(launch, &option_arguments(locked))
             && refusals.insert(why.clone())
         {
             notes.push(job.note(format!("dblock would not start this job: {why}")));
@@ -50,8 +50,12 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
             let mut text =
                 "without --every, the hosts may run this job one after the other".to_owned();
             // Of two scheduled jobs with one key, only one would run.
-            if uses_of_keys[&locked.value("key")] == 1 && !has_any(locked, &UNFIT_FOR_EVERY) {
-                text += &format!("; to run it once, add --every '{}'", every(job, [&times]));
+            if uses_of_keys[&locked.value("key")] == 1 && !has_any_option(locked, &UNFIT_FOR_EVERY)
+            {
+                text += &format!(
+                    "; to run it once, add --every '{}'",
+                    every_value(job, [&times])
+                );
             }
             notes.push(job.note(text));
         }
@@ -59,7 +63,7 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
     notes
 }
 
-fn options(locked: &Locked<'_>) -> Vec<String> {
+fn option_arguments(locked: &LockedCommand<'_>) -> Vec<String> {
     let words = locked.options.iter().map(|option| match &option.value {
         Some(value) => format!("--{}={value}", option.name),
         None => format!("--{}", option.name),
@@ -67,17 +71,17 @@ fn options(locked: &Locked<'_>) -> Vec<String> {
     words.collect()
 }
 
-fn has_any(locked: &Locked<'_>, options: &[&str]) -> bool {
+fn has_any_option(locked: &LockedCommand<'_>, options: &[&str]) -> bool {
     options.iter().any(|name| locked.option(name).is_some())
 }
 
 fn may_run_on_each_host(
-    locked: &Locked<'_>,
+    locked: &LockedCommand<'_>,
     launch: Option<&Launch<'_>>,
     host: &dyn CronHost,
 ) -> bool {
     // A lock on this host alone is meant for a job that each host runs.
-    if locked.option("local").is_some() || has_any(locked, &AGAINST_A_SECOND_RUN) {
+    if locked.option("local").is_some() || has_any_option(locked, &AGAINST_A_SECOND_RUN) {
         return false;
     }
 

@@ -6,7 +6,9 @@ use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::table::{Table, written_variables};
 
-pub(super) fn refused_variables<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+pub(super) fn check_refused_variables<'a>(
+    table: &'a Table<'_>,
+) -> impl Iterator<Item = LineNote> + 'a {
     written_variables(&table.lines).filter_map(|(line, _, value)| {
         let remedy = remedy_for_value(value, table.format)?;
         let text = format!(

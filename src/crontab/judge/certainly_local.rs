@@ -4,13 +4,13 @@
 //! anything else beside such a command is not host-local: that part would run on every host too.
 
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::steps::{ShellStep, is_among, steps};
+use crate::crontab::read::steps::{ShellStep, is_among, parse_steps};
 
 /// These are host-local wherever they are installed.
-const ANYWHERE: &str = "certbot certbot-auto logrotate";
+const HOST_LOCAL_PROGRAMS: &str = "certbot certbot-auto logrotate";
 
 /// The cron jobs that distributions install.
-const OF_DISTRIBUTIONS: &str = "anacron checkarray cron-apt debian-sa1 e2scrub_all e2scrub_all_cron \
+const DISTRIBUTION_JOBS: &str = "anacron checkarray cron-apt debian-sa1 e2scrub_all e2scrub_all_cron \
     popularity-contest raid-check run-crons sa1 sa2 sessionclean";
 
 /// What `docker … prune` can be about.
@@ -20,23 +20,23 @@ const DOCKER_OBJECTS: &str = "builder buildx container image network system volu
 const DISPOSERS: &str = "bzip2 chmod chown gzip rm rmdir truncate xz zstd";
 
 /// Programs that do no work: they prepare a job, or decide whether it runs.
-const IDLE: &str = ": [ [[ cd date echo exit export false set sleep test true umask";
+const IDLE_PROGRAMS: &str = ": [ [[ cd date echo exit export false set sleep test true umask";
 
 /// Programs that pass on the output of another.
 const FORWARDERS: &str = "grep logger mail tee ts";
 
 pub(in crate::crontab) fn is_certainly_host_local(job: &JobLine<'_>) -> bool {
-    let steps = steps(&job.tokens);
+    let steps = parse_steps(&job.tokens);
     if !steps.iter().any(is_host_local_step) || substitutes_a_job(job.command) {
         return false;
     }
 
     // A server has to be told of new certificates and new logs.
-    let needs_reload = steps.iter().any(|step| step.is_one_of(ANYWHERE));
+    let needs_reload = steps.iter().any(|step| step.is_one_of(HOST_LOCAL_PROGRAMS));
     steps.iter().enumerate().all(|(index, step)| {
         let previous = steps[..index].last();
         is_host_local_step(step)
-            || is_idle(step)
+            || does_no_work(step)
             || previous.is_some_and(|previous| handles_output_of(step, previous))
             || (needs_reload && is_reload(step))
     })
@@ -44,15 +44,15 @@ pub(in crate::crontab) fn is_certainly_host_local(job: &JobLine<'_>) -> bool {
 
 /// Returns whether a step only passes on what the previous one prints, or disposes of those files.
 fn handles_output_of(step: &ShellStep, previous: &ShellStep) -> bool {
-    let reads_its_output = previous.operator_after == "|" && !is_idle(previous);
+    let reads_its_output = previous.operator_after == "|" && !does_no_work(previous);
     reads_its_output && (is_forwarder(step) || disposes_of_files(step))
 }
 
 pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
-    if step.is_one_of(ANYWHERE) {
+    if step.is_one_of(HOST_LOCAL_PROGRAMS) {
         return true;
     }
-    if !step.is_of_system() {
+    if !step.is_system_program() {
         return false;
     }
 
@@ -64,7 +64,7 @@ pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
             directory.starts_with("/etc/cron.") || directory.starts_with("/etc/periodic/")
         }
         ("find", arguments) => tidies_local_files(arguments),
-        _ => step.is_one_of(OF_DISTRIBUTIONS) || is_within(step.script(), "/usr/lib/zfs-linux"),
+        _ => step.is_one_of(DISTRIBUTION_JOBS) || is_within(step.script(), "/usr/lib/zfs-linux"),
     }
 }
 
@@ -103,21 +103,21 @@ pub(super) fn is_within(path: &str, directory: &str) -> bool {
     (rest.is_empty() || rest.starts_with('/')) && !path.contains("..")
 }
 
-pub(super) fn is_idle(step: &ShellStep) -> bool {
+pub(super) fn does_no_work(step: &ShellStep) -> bool {
     let arguments = Vec::from_iter(step.arguments());
     match (step.program(), &arguments[..]) {
         ("command", ["-v", _]) => true,
         // Debian and certbot's own instructions let Perl or Python sleep for a random time.
         (_, ["-c" | "-e", code]) if code.contains("sleep") => {
-            let mut words = code.split(|letter: char| !letter.is_alphabetic());
+            let mut words = code.split(|c: char| !c.is_alphabetic());
             words.all(|word| word.is_empty() || is_among("import int rand random sleep time", word))
         }
-        _ => step.is_of_system() && step.is_one_of(IDLE),
+        _ => step.is_system_program() && step.is_one_of(IDLE_PROGRAMS),
     }
 }
 
 pub(super) fn is_forwarder(step: &ShellStep) -> bool {
-    step.is_of_system() && step.is_one_of(FORWARDERS)
+    step.is_system_program() && step.is_one_of(FORWARDERS)
 }
 
 pub(super) fn is_reload(step: &ShellStep) -> bool {

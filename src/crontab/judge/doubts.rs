@@ -6,14 +6,14 @@ use std::fmt;
 use super::probably_local;
 use super::result_test::tests_only_its_result;
 use super::roles::{FILTERS, may_be_test};
-use super::script::{ScriptFile, scripts};
+use super::script::{ScriptFile, read_scripts};
 use crate::crontab::host::CronHost;
-use crate::crontab::read::command::date_test;
+use crate::crontab::read::command::date_test_operator_position;
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among, steps};
+use crate::crontab::read::steps::{ShellStep, is_among, parse_steps};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
@@ -74,10 +74,10 @@ impl fmt::Display for Doubt {
 }
 
 /// Returns the doubts about a job that is not under the lock, the gravest first.
-pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
-    let steps = steps(&job.tokens);
-    let scripts = scripts(job, &steps, host);
-    let subject = probably_local::subject(&steps)
+pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
+    let steps = parse_steps(&job.tokens);
+    let scripts = read_scripts(job, &steps, host);
+    let subject = probably_local::upkeep_subject(&steps)
         .or_else(|| scripts.iter().find_map(ScriptFile::host_local_subject));
 
     let mut doubts = Vec::new();
@@ -102,7 +102,7 @@ pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<
     if let Some(filter) = final_filter(&steps) {
         doubts.push(Doubt::EndsIn(filter));
     }
-    if let Some(program) = scripts.iter().find_map(ScriptFile::search_for_itself) {
+    if let Some(program) = scripts.iter().find_map(ScriptFile::self_search_program) {
         doubts.push(Doubt::LooksForItself(program));
     }
     doubts
@@ -130,21 +130,21 @@ fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
         return false;
     }
     job.command
-        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-')
+        .split(|c: char| !c.is_ascii_alphanumeric() && c != '-')
         .any(|word| word == own_name)
 }
 
 /// Returns whether a job runs only after a test whose result may differ from host to host.
 pub(in crate::crontab) fn has_own_test(command: &[ShellToken]) -> bool {
-    let steps = steps(command);
+    let steps = parse_steps(command);
     let Some((_, before_last)) = steps.split_last() else {
         return false;
     };
 
-    let has_usual_form = date_test(command).is_some();
+    let has_usual_form = date_test_operator_position(command).is_some();
     before_last
         .iter()
-        .filter(|step| step.decides() && may_be_test(step))
+        .filter(|step| step.decides_next_command() && may_be_test(step))
         .any(|test| {
             !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, &steps)
         })

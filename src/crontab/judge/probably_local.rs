@@ -2,11 +2,13 @@
 //!
 //! This goes by names, which can mislead. So it leads only to a question or a warning.
 
-use super::certainly_local::{is_forwarder, is_host_local_step, is_idle, is_reload, is_within};
+use super::certainly_local::{
+    does_no_work, is_forwarder, is_host_local_step, is_reload, is_within,
+};
 use crate::crontab::read::steps::{ShellStep, is_among};
 
 /// Words that show a job to be the application's, whatever else its name has.
-const BUSINESS: &str = "billing charge export import invoice invoices notify send sendmail";
+const BUSINESS_WORDS: &str = "billing charge export import invoice invoices notify send sendmail";
 
 /// Programs that only handle files. A crontab line does not show whether the hosts share the files.
 const FILE_TOOLS: &str = "chgrp chmod chown find mkdir mv rm rmdir touch truncate xargs";
@@ -88,9 +90,9 @@ const SUBJECTS: [UpkeepSubject; 11] = [
 ];
 
 /// Returns the part of its host that a command seems to look after.
-pub(super) fn subject(steps: &[ShellStep]) -> Option<&'static str> {
+pub(super) fn upkeep_subject(steps: &[ShellStep]) -> Option<&'static str> {
     let work: Vec<_> = steps.iter().filter(|step| is_work(step)).collect();
-    if let Some(subject) = work.iter().find_map(|step| subject_of(step)) {
+    if let Some(subject) = work.iter().find_map(|step| upkeep_subject_of_step(step)) {
         return Some(subject);
     }
 
@@ -106,10 +108,10 @@ pub(super) fn subject(steps: &[ShellStep]) -> Option<&'static str> {
 }
 
 fn is_work(step: &ShellStep) -> bool {
-    !is_idle(step) && !is_forwarder(step) && !step.is_one_of(". source")
+    !does_no_work(step) && !is_forwarder(step) && !step.is_one_of(". source")
 }
 
-fn subject_of(step: &ShellStep) -> Option<&'static str> {
+fn upkeep_subject_of_step(step: &ShellStep) -> Option<&'static str> {
     let has_verb = |verbs| step.operands().take(2).any(|word| is_among(verbs, word));
     if step.script().starts_with("/etc/init.d/") {
         return Some("services");
@@ -126,12 +128,12 @@ fn subject_of(step: &ShellStep) -> Option<&'static str> {
     let script = step.script().rsplit('/').next().unwrap_or_default();
     let words = descriptive_words(step, script);
     let has_word_of = |list: &str| words.iter().any(|word| is_among(list, word));
-    if has_word_of(BUSINESS) && !step.is_one_of("service systemctl") {
+    if has_word_of(BUSINESS_WORDS) && !step.is_one_of("service systemctl") {
         return None;
     }
 
     for subject in &SUBJECTS {
-        let is_its_program = step.is_of_system() && is_among(subject.programs, script);
+        let is_its_program = step.is_system_program() && is_among(subject.programs, script);
         if is_its_program || has_word_of(subject.words) {
             return Some(subject.name);
         }
@@ -163,17 +165,17 @@ fn descriptive_words(step: &ShellStep, script: &str) -> Vec<String> {
     tasks
         .chain(own_urls)
         .chain([script])
-        .flat_map(words)
+        .flat_map(split_into_words)
         .collect()
 }
 
 /// Returns the part of its host that a line of a script looks after. Scripts do all kinds of things
 /// on the side, so only the plainest cases count.
-pub(super) fn subject_in_script(steps: &[ShellStep]) -> Option<&'static str> {
+pub(super) fn upkeep_subject_in_script(steps: &[ShellStep]) -> Option<&'static str> {
     steps
         .iter()
         .filter(|step| is_plainly_upkeep(step))
-        .find_map(subject_of)
+        .find_map(upkeep_subject_of_step)
 }
 
 fn is_plainly_upkeep(step: &ShellStep) -> bool {
@@ -192,14 +194,14 @@ fn path_on_own_host(url: &str) -> Option<&str> {
 }
 
 /// Splits a name such as `check_disk.sh` or `cpuTemp` into words in lower case.
-fn words(name: &str) -> Vec<String> {
+fn split_into_words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
-    for letter in name.chars() {
-        if letter.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+    for c in name.chars() {
+        if c.is_uppercase() && spaced.ends_with(char::is_lowercase) {
             spaced.push(' ');
         }
-        if letter.is_alphanumeric() {
-            spaced.push(letter);
+        if c.is_alphanumeric() {
+            spaced.push(c);
         } else {
             spaced.push(' ');
         }

@@ -32,7 +32,7 @@ pub(super) fn transfers_file(request: &ShellStep) -> bool {
         || (saves_by_default && request.arguments().any(names_file))
         || values_of_option(request, DATA_OPTIONS).any(|data| data.starts_with('@'))
         || values_of_option(request, "--data-urlencode").any(encodes_file)
-        || request.arguments().any(inserts_file)
+        || request.arguments().any(is_file_reference)
         || arguments_beside_url(request).any(substitutes_file)
 }
 
@@ -45,7 +45,7 @@ fn encodes_file(data: &str) -> bool {
 }
 
 /// Returns whether an argument makes curl read a file: `@FILE`, `NAME=@FILE` or `NAME=<FILE`.
-fn inserts_file(word: &str) -> bool {
+fn is_file_reference(word: &str) -> bool {
     word.starts_with('@') || word.contains("=@") || word.contains("=<")
 }
 
@@ -118,13 +118,13 @@ pub(in crate::crontab) fn value_of_option<'a>(
         "wget" => WGET_LETTERS_WITH_VALUE,
         _ => "",
     };
-    for (at, letter) in word.strip_prefix('-')?.char_indices() {
-        if is_among(options, &format!("-{letter}")) {
+    for (at, c) in word.strip_prefix('-')?.char_indices() {
+        if is_among(options, &format!("-{c}")) {
             let rest = &word[at + 2..];
             return Some(if rest.is_empty() { next } else { rest });
         }
         // The rest of `-XPOST` is a value, and no further options.
-        if letters_with_value.contains(letter) || !letter.is_ascii_alphabetic() {
+        if letters_with_value.contains(c) || !c.is_ascii_alphabetic() {
             break;
         }
     }

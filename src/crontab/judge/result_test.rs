@@ -1,15 +1,15 @@
 //! Tells a test of a job's result from a test that decides whether the job runs.
 
-use super::roles::{Role, may_be_test, reports, role_of_step};
+use super::roles::{Role, at_most_sends_message, may_be_test, role_of_step};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::steps::{ShellStep, parse_steps};
 
 /// Returns whether a job only tests the result of its own program, so that a failed test skips no
 /// work silently. Either only a message depends on the test, as in `JOB; [ $? = 0 ] || mail ops`,
 /// or the job exits with the program's status.
 pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
-    let steps = steps(&job.tokens);
+    let steps = parse_steps(&job.tokens);
     let tests: Vec<_> = steps.iter().filter(|step| is_deciding_test(step)).collect();
     let Some(first_test) = tests.first() else {
         return false;
@@ -25,11 +25,11 @@ pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
     }
 
     tests.iter().all(|test| reads_status(test, &variables))
-        && exits_with_status_from_before(first_test, job, &steps)
+        && exits_with_saved_status(first_test, job, &steps)
 }
 
 fn is_deciding_test(step: &ShellStep) -> bool {
-    step.decides() && may_be_test(step)
+    step.decides_next_command() && may_be_test(step)
 }
 
 fn reads_status(test: &ShellStep, status_variables: &[&str]) -> bool {
@@ -39,16 +39,16 @@ fn reads_status(test: &ShellStep, status_variables: &[&str]) -> bool {
 }
 
 fn is_own_program(test: &ShellStep) -> bool {
-    role_of_step(&test.without_condition()) == Role::Job
+    role_of_step(&test.as_non_condition()) == Role::Job
 }
 
 fn is_message(step: &ShellStep) -> bool {
     // A request may be the job.
-    reports(step) && role_of_step(step) != Role::Ping
+    at_most_sends_message(step) && role_of_step(step) != Role::Ping
 }
 
 /// As in `JOB; s=$?; [ $s = 0 ] && …; exit $s`.
-fn exits_with_status_from_before(test: &ShellStep, job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+fn exits_with_saved_status(test: &ShellStep, job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     let test_start = test.words[0].span.start;
     let test_position = job
         .tokens
@@ -58,7 +58,7 @@ fn exits_with_status_from_before(test: &ShellStep, job: &JobLine<'_>, steps: &[S
     let [.., separator, exit, status] = after else {
         return false;
     };
-    let exits_only_at_end = separator.is(&[";"])
+    let exits_only_at_end = separator.is_operator_in(&[";"])
         && exit.text == "exit"
         && steps.iter().filter(|step| step.is_one_of("exit")).count() == 1;
     if !exits_only_at_end {
@@ -74,11 +74,11 @@ fn exits_with_status_from_before(test: &ShellStep, job: &JobLine<'_>, steps: &[S
 /// Returns whether the tokens assign to `variable` in a way that may lose the failure saved in it.
 fn may_clear_failure(tokens: &[ShellToken], variable: &str) -> bool {
     tokens.windows(2).any(|pair| {
-        let Some((name, value)) = assignment(&pair[1]) else {
+        let Some((name, value)) = parse_assignment(&pair[1]) else {
             return false;
         };
         // `|| s=$?` only adds another failure.
-        let adds_failure = pair[0].is(&["||"]) && value == "$?";
+        let adds_failure = pair[0].is_operator_in(&["||"]) && value == "$?";
         name == variable && !adds_failure
     })
 }
@@ -86,7 +86,7 @@ fn may_clear_failure(tokens: &[ShellToken], variable: &str) -> bool {
 /// Returns the names of `$?` and of its copies.
 fn status_variables(tokens: &[ShellToken]) -> Vec<&str> {
     let mut names = vec!["?"];
-    for (name, value) in tokens.iter().filter_map(assignment) {
+    for (name, value) in tokens.iter().filter_map(parse_assignment) {
         if variable_name(value).is_some_and(|source| names.contains(&source)) {
             names.push(name);
         }
@@ -94,7 +94,7 @@ fn status_variables(tokens: &[ShellToken]) -> Vec<&str> {
     names
 }
 
-fn assignment(word: &ShellToken) -> Option<(&str, &str)> {
+fn parse_assignment(word: &ShellToken) -> Option<(&str, &str)> {
     if !word.is_assignment() {
         return None;
     }

@@ -28,7 +28,7 @@ pub(in crate::crontab) enum Role {
 }
 
 pub(in crate::crontab) fn role_of_step(step: &ShellStep) -> Role {
-    let is_own = !step.is_of_system() || step.script().starts_with("/usr/local/");
+    let is_own = !step.is_system_program() || step.script().starts_with("/usr/local/");
     // `/opt/export` only shares the name of a preparation.
     let is_of_shell = is_built_in(&step.words[0].text) || (is_preparation(&step.words) && !is_own);
     let is_filter = FILTERS.contains(&step.program());
@@ -66,7 +66,7 @@ fn is_named_after_role(step: &ShellStep) -> bool {
 /// Returns whether a step is a request such as `curl URL/primary`. The role has to be the whole end of the path,
 /// because `…/sync-master-data` is a job.
 pub(in crate::crontab) fn asks_for_role(step: &ShellStep) -> bool {
-    role_of_step(&step.without_condition()) == Role::Ping && step.operands().any(ends_in_role)
+    role_of_step(&step.as_non_condition()) == Role::Ping && step.operands().any(ends_in_role)
 }
 
 fn ends_in_role(url: &str) -> bool {
@@ -88,7 +88,7 @@ fn has_word_in_name(step: &ShellStep, words: &str) -> bool {
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.
-pub(in crate::crontab) fn reports(step: &ShellStep) -> bool {
+pub(in crate::crontab) fn at_most_sends_message(step: &ShellStep) -> bool {
     role_of_step(step) <= Role::Ping || step.is_one_of(MESSENGERS)
 }
 

@@ -6,7 +6,7 @@ use super::probably_local;
 use crate::crontab::host::CronHost;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell;
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::steps::{ShellStep, parse_steps};
 
 /// How scripts in the usual languages refer to their own name.
 const OWN_NAME: [&str; 6] = [
@@ -27,7 +27,7 @@ pub(super) struct ScriptFile {
     text: String,
 }
 
-pub(super) fn scripts(
+pub(super) fn read_scripts(
     job: &JobLine<'_>,
     steps: &[ShellStep],
     host: &dyn CronHost,
@@ -59,7 +59,7 @@ pub(super) fn scripts(
 }
 
 impl ScriptFile {
-    fn code(&self) -> impl Iterator<Item = &str> {
+    fn code_lines(&self) -> impl Iterator<Item = &str> {
         self.text
             .lines()
             .filter(|line| !line.trim_start().starts_with('#'))
@@ -67,21 +67,21 @@ impl ScriptFile {
 
     /// Returns the part of the host that the script maintains, such as "logs".
     pub(super) fn host_local_subject(&self) -> Option<&'static str> {
-        self.code()
-            .filter_map(shell::tokens)
-            .find_map(|tokens| probably_local::subject_in_script(&steps(&tokens)))
+        self.code_lines()
+            .filter_map(shell::tokenize)
+            .find_map(|tokens| probably_local::upkeep_subject_in_script(&parse_steps(&tokens)))
     }
 
     /// Returns the program, `pgrep` or `ps`, with which the script looks for a running copy of
     /// itself.
-    pub(super) fn search_for_itself(&self) -> Option<&'static str> {
+    pub(super) fn self_search_program(&self) -> Option<&'static str> {
         // The name may be in a variable, so it need not be on the line of the search.
         let uses_own_name = self
-            .code()
+            .code_lines()
             .any(|line| OWN_NAME.iter().any(|form| line.contains(form)));
 
-        self.code().find_map(|line| {
-            let program = process_search(line)?;
+        self.code_lines().find_map(|line| {
+            let program = process_search_program(line)?;
             // `grep '[n]ightly'` is the usual way to keep grep from finding itself.
             let names_script = line.replace(['[', ']'], "").contains(&self.stem);
             let may_name_script = uses_own_name && line.contains('$');
@@ -91,8 +91,8 @@ impl ScriptFile {
 }
 
 /// Returns the program with which a line of a script searches the processes.
-fn process_search(line: &str) -> Option<&'static str> {
-    let words = Vec::from_iter(line.split(|letter: char| !letter.is_alphanumeric()));
+fn process_search_program(line: &str) -> Option<&'static str> {
+    let words = Vec::from_iter(line.split(|c: char| !c.is_alphanumeric()));
     if words.contains(&"pgrep") {
         Some("pgrep")
     } else if words.contains(&"ps") && line.contains('|') {

@@ -9,7 +9,7 @@ use crate::cli::CrontabFormat as Format;
 /// Why nobody gets what an entry prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Discarded {
-    /// With the result of [`mailto_without_recipient`].
+    /// With the result of [`why_mail_reaches_nobody`].
     Mailto(&'static str),
     /// cronie expands a variable in `MAILTO`, so the mail may still arrive.
     VariableInMailto,
@@ -22,13 +22,13 @@ pub(in crate::crontab) enum Discarded {
 
 /// Returns whether an entry starts `dblock alert`, if only within a script.
 pub(in crate::crontab) fn mentions_alert(job: &JobLine<'_>) -> bool {
-    after_alert(job).is_some() || job.command.contains("dblock alert")
+    tokens_after_alert(job).is_some() || job.command.contains("dblock alert")
 }
 
 /// Returns why cron's mail reaches nobody, if so. That also holds for an entry that is added directly below this one.
-pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<&'static str> {
+pub(in crate::crontab) fn why_mail_reaches_nobody(job: &JobLine<'_>) -> Option<&'static str> {
     // Debian's cron and cronie log "UNSAFE" for any other character, and send nothing.
-    let is_safe = |letter: char| letter.is_ascii_alphanumeric() || "@!:%-.,_+=/".contains(letter);
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "@!:%-.,_+=/".contains(c);
     match job.variables.get("MAILTO")?.trim() {
         "" => Some("MAILTO is empty"),
         "/dev/null" => Some("MAILTO is /dev/null"),
@@ -41,14 +41,14 @@ pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<
 }
 
 /// Returns why nobody gets the messages of an entry with `dblock alert`, if the crontab shows that.
-pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarded> {
-    let rest = after_alert(job)?;
+pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<Discarded> {
+    let rest = tokens_after_alert(job)?;
     if rest.iter().any(may_deliver_alerts) {
         return None;
     }
 
     let before = &job.tokens[..job.tokens.len() - rest.len()];
-    let mut own_command = before.iter().rev().take_while(|it| !it.is_control());
+    let mut own_command = before.iter().rev().take_while(|token| !token.is_control());
     if own_command.any(|word| is_among("chronic cronic", word.file_name())) {
         return Some(Discarded::Chronic);
     }
@@ -57,7 +57,7 @@ pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarde
         return (pair[1].text == "/dev/null").then_some(Discarded::DevNull);
     }
 
-    if let Some(why) = mailto_without_recipient(job) {
+    if let Some(why) = why_mail_reaches_nobody(job) {
         return Some(Discarded::Mailto(why));
     }
     if let Some(list) = job.variables.get("MAILTO")
@@ -77,11 +77,11 @@ fn may_deliver_alerts(token: &ShellToken) -> bool {
     let is_command_option = token.text.split('=').next() == Some("--command");
     // A substitution may expand to `--command`, and a pipe may lead to a program that delivers the
     // alerts.
-    is_command_option || token.has_substitution() || token.is(&["|", "|&", ")"])
+    is_command_option || token.has_substitution() || token.is_operator_in(&["|", "|&", ")"])
 }
 
 /// Returns the tokens that follow `dblock alert`.
-fn after_alert<'a>(job: &'a JobLine<'_>) -> Option<&'a [ShellToken]> {
+fn tokens_after_alert<'a>(job: &'a JobLine<'_>) -> Option<&'a [ShellToken]> {
     match &job.tokens[position_of_dblock(&job.tokens)? + 1..] {
         [command, rest @ ..] if command.text == "alert" => Some(rest),
         _ => None,

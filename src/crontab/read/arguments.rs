@@ -36,7 +36,7 @@ impl RunOption {
         Self {
             name: definition.get_long().unwrap_or_default(),
             value: None,
-            is_connection: cli::is_connection(definition),
+            is_connection: cli::is_connection_option(definition),
             span,
             joined: String::new(),
         }
@@ -44,7 +44,7 @@ impl RunOption {
 
     /// Returns the option as written in `text`, without the rest of its cluster: `-k a` for
     /// `-qk a`.
-    pub(in crate::crontab) fn alone(&self, text: &str) -> String {
+    pub(in crate::crontab) fn text_without_cluster(&self, text: &str) -> String {
         if self.span.is_empty() {
             return format!("--{}", self.name);
         }
@@ -67,7 +67,7 @@ impl RunOption {
 
 /// Reads the options at the beginning of some tokens. Returns them and the remaining tokens, or
 /// the first option that `dblock run` does not have.
-pub(super) fn run_options(
+pub(super) fn parse_run_options(
     mut tokens: &[ShellToken],
 ) -> Result<(Vec<RunOption>, &[ShellToken]), &ShellToken> {
     let mut options = Vec::new();
@@ -127,11 +127,11 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
 
     let mut letters = argument.to_short()?;
     let mut definitions = Vec::new();
-    while let Some(letter) = letters.next_flag() {
-        let letter = letter.ok()?;
+    while let Some(c) = letters.next_flag() {
+        let c = c.ok()?;
         let definition = run
             .get_arguments()
-            .find(|option| option.get_short() == Some(letter))?;
+            .find(|option| option.get_short() == Some(c))?;
         definitions.push(definition);
 
         if definition.get_action().takes_values() {
@@ -195,8 +195,8 @@ mod tests {
                 .try_get_matches_from(line.split(' '))
                 .expect(options);
             let matches = matches.subcommand_matches("run").expect("a run");
-            let tokens = shell::tokens(options).expect(options);
-            let (read, rest) = run_options(&tokens).expect(options);
+            let tokens = shell::tokenize(options).expect(options);
+            let (read, rest) = parse_run_options(&tokens).expect(options);
             assert!(rest.is_empty(), "{options}");
             for name in ["key", "ttl", "wait"] {
                 let is_given =
@@ -208,7 +208,7 @@ mod tests {
                 let value = read
                     .iter()
                     .find(|option| option.name == name)
-                    .and_then(|it| it.value.as_deref());
+                    .and_then(|option| option.value.as_deref());
                 assert_eq!(value, raw.and_then(OsStr::to_str), "{options}");
             }
             assert_eq!(

@@ -32,7 +32,7 @@ pub(in crate::crontab) fn random_delay(tokens: &[ShellToken]) -> Option<Delay> {
     let is_random = ["RANDOM", "shuf", "jot"]
         .iter()
         .any(|source| time.text.contains(source));
-    if sleep.file_name() != "sleep" || !is_random || !operator.is(&[";", "&&"]) {
+    if sleep.file_name() != "sleep" || !is_random || !operator.is_operator_in(&[";", "&&"]) {
         return None;
     }
 
@@ -73,7 +73,7 @@ fn greatest_value(term: &str) -> u64 {
 }
 
 /// Returns whether dblock can start a part of a job's command without a shell, to judge by its text.
-pub(in crate::crontab) fn is_plain(job: &JobLine<'_>, tokens: &[ShellToken]) -> bool {
+pub(in crate::crontab) fn can_run_without_shell(job: &JobLine<'_>, tokens: &[ShellToken]) -> bool {
     are_plain_words(tokens)
         && job.cut.is_none()
         // Otherwise, undoing the conversion would remove a shell that has always been there.
@@ -88,9 +88,9 @@ pub(in crate::crontab) fn are_plain_words(tokens: &[ShellToken]) -> bool {
 }
 
 /// Returns `SHELL -c '…'` for the job's command from the first of `tokens` to the end.
-pub(in crate::crontab) fn through_shell(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
+pub(in crate::crontab) fn wrap_in_shell(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
     let text = &job.command[tokens[0].span.start..];
-    let script = match date_test(tokens) {
+    let script = match date_test_operator_position(tokens) {
         // On the other days the test fails, which must not count as a failure of the job.
         Some(and) => {
             let test = &job.command[tokens[0].span.start..tokens[and].span.start];
@@ -99,21 +99,24 @@ pub(in crate::crontab) fn through_shell(job: &JobLine<'_>, tokens: &[ShellToken]
         }
         None => text.to_owned(),
     };
-    format!("{} -c {}", shell_word(job), quoted(&script))
+    format!("{} -c {}", quoted_shell(job), quoted(&script))
 }
 
 /// Returns a job's command in the form that starts it in the background.
 pub(in crate::crontab) fn in_background(job: &JobLine<'_>) -> String {
-    let is_list = job.tokens.iter().any(|token| token.is(&[";", "&"]));
+    let is_list = job
+        .tokens
+        .iter()
+        .any(|token| token.is_operator_in(&[";", "&"]));
     match job.tokens.last() {
-        Some(last) if last.is(&["&"]) => job.command.to_owned(),
+        Some(last) if last.is_operator_in(&["&"]) => job.command.to_owned(),
         _ if is_list => format!("( {} ) &", job.command),
         _ => format!("{} &", job.command),
     }
 }
 
 /// Returns `FIRST && SECOND`, with brackets where they are needed.
-pub(in crate::crontab) fn one_after_the_other(first: &str, second: &str) -> String {
+pub(in crate::crontab) fn join_with_and(first: &str, second: &str) -> String {
     if second.trim().is_empty() {
         return first.to_owned();
     }
@@ -121,8 +124,11 @@ pub(in crate::crontab) fn one_after_the_other(first: &str, second: &str) -> Stri
 }
 
 fn as_one_command(command: &str) -> String {
-    let tokens = shell::tokens(command).unwrap_or_default();
-    if tokens.iter().any(|token| token.is(&[";", "&", "||"])) {
+    let tokens = shell::tokenize(command).unwrap_or_default();
+    if tokens
+        .iter()
+        .any(|token| token.is_operator_in(&[";", "&", "||"]))
+    {
         format!("( {command} )")
     } else {
         command.to_owned()
@@ -134,40 +140,40 @@ pub(in crate::crontab) fn is_built_in(name: &str) -> bool {
 }
 
 /// Returns the command that a conversion has put under the lock as these words.
-pub(in crate::crontab) fn original(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
+pub(in crate::crontab) fn original_command(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
     let Some(script) = script_of_conversion(job, &job.command[span_of(tokens)]) else {
         return job.command[tokens[0].span.start..].to_owned();
     };
     restore_date_test(&script).unwrap_or(script)
 }
 
-/// Turns the `! TEST || { JOB; }` of [`through_shell`] back into `TEST && JOB`.
+/// Turns the `! TEST || { JOB; }` of [`wrap_in_shell`] back into `TEST && JOB`.
 fn restore_date_test(script: &str) -> Option<String> {
     let (test, rest) = script.strip_prefix("! ")?.split_once("|| {")?;
     let restored = format!("{test}&&{}", rest.strip_suffix("; }")?);
-    let has_date_test = date_test(&shell::tokens(&restored)?).is_some();
+    let has_date_test = date_test_operator_position(&shell::tokenize(&restored)?).is_some();
     has_date_test.then_some(restored)
 }
 
-fn shell_word(job: &JobLine<'_>) -> String {
+fn quoted_shell(job: &JobLine<'_>) -> String {
     crate::system::shell::quote(job.shell())
 }
 
 /// Returns the script of `SHELL -c '…'`.
 pub(in crate::crontab) fn script_of_conversion(job: &JobLine<'_>, command: &str) -> Option<String> {
-    let [shell, option, script] = &shell::tokens(command)?[..] else {
+    let [shell, option, script] = &shell::tokenize(command)?[..] else {
         return None;
     };
 
     let written = |token: &ShellToken| &command[token.span.clone()];
-    if written(shell) != shell_word(job) || written(option) != "-c" {
+    if written(shell) != quoted_shell(job) || written(option) != "-c" {
         return None;
     }
     unquoted(written(script))
 }
 
 /// Returns the position of the operator in `[ $(date …) = … ] && JOB`.
-pub(in crate::crontab) fn date_test(tokens: &[ShellToken]) -> Option<usize> {
+pub(in crate::crontab) fn date_test_operator_position(tokens: &[ShellToken]) -> Option<usize> {
     let position = tokens.iter().position(ShellToken::is_control)?;
     let (test, rest) = tokens.split_at(position);
     let [operator, first_word, ..] = rest else {
@@ -176,10 +182,11 @@ pub(in crate::crontab) fn date_test(tokens: &[ShellToken]) -> Option<usize> {
 
     let is_test = ["[", "[[", "test"].contains(&&*test.first()?.text);
     let tests_date = is_test && test.iter().any(expands_date);
-    let is_spaced_and = operator.is(&["&&"]) && first_word.span.start > operator.span.end;
+    let is_spaced_and =
+        operator.is_operator_in(&["&&"]) && first_word.span.start > operator.span.end;
     let is_one_job = rest
         .iter()
-        .all(|token| !token.is_control() || token.is(&["&&", "|"]));
+        .all(|token| !token.is_control() || token.is_operator_in(&["&&", "|"]));
     (tests_date && is_spaced_and && is_one_job).then_some(position)
 }
 

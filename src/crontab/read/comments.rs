@@ -11,12 +11,12 @@ pub(in crate::crontab) const SKIP: &str = "skip";
 pub(in crate::crontab) const SKIP_OWNER: &str = "The skip above belongs to this entry:";
 
 /// Returns what follows `dblock:` in a comment, which is given without its `#`.
-pub(in crate::crontab) fn directive(comment: &str) -> Option<&str> {
+pub(in crate::crontab) fn parse_directive(comment: &str) -> Option<&str> {
     comment.trim_start().strip_prefix(DIRECTIVE)
 }
 
 /// Returns the [`entry_name`] in a comment that begins with [`SKIP_OWNER`].
-pub(super) fn skip_owner(comment: &str) -> Option<&str> {
+pub(super) fn parse_skip_owner(comment: &str) -> Option<&str> {
     let name = comment.trim_start().strip_prefix(SKIP_OWNER)?;
     Some(name.trim())
 }
@@ -72,7 +72,7 @@ pub(super) fn is_commented_out_entry(comment: &str) -> bool {
 
 fn is_numeric_field(word: &str) -> bool {
     word.chars()
-        .all(|letter| letter.is_ascii_digit() || "*,-/~".contains(letter))
+        .all(|c| c.is_ascii_digit() || "*,-/~".contains(c))
 }
 
 /// The managed entry to which a `# dblock: skip` belongs.
@@ -174,7 +174,7 @@ impl Markers {
     }
 
     /// Returns the marker of the job that comes now.
-    pub(in crate::crontab) fn take(&mut self) -> Option<Marker> {
+    pub(in crate::crontab) fn take_for_next_job(&mut self) -> Option<Marker> {
         self.of_next_job.take().or(self.of_block)
     }
 }

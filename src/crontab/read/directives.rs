@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::arguments::run_options;
+use super::arguments::parse_run_options;
 use super::comments::SKIP;
 use super::job_line::JobLine;
 use super::shell;
@@ -11,8 +11,8 @@ use crate::crontab::note::LineNote;
 
 /// Returns the key that the comment above a job names.
 pub(in crate::crontab) fn named_key(job: &JobLine<'_>) -> Option<String> {
-    let tokens = shell::tokens(job.directive?)?;
-    let (options, _) = run_options(&tokens).ok()?;
+    let tokens = shell::tokenize(job.directive?)?;
+    let (options, _) = parse_run_options(&tokens).ok()?;
     options
         .into_iter()
         .find(|option| option.name == "key")?
@@ -40,8 +40,8 @@ pub(in crate::crontab) fn options_in_comment(
             "its comment has {what}; write '# dblock: {SKIP}', or options of 'dblock run'"
         ))
     };
-    let tokens = shell::tokens(text).ok_or_else(|| fail("an open quotation"))?;
-    let (options, rest) = run_options(&tokens).map_err(|word| fail(&word.text))?;
+    let tokens = shell::tokenize(text).ok_or_else(|| fail("an open quotation"))?;
+    let (options, rest) = parse_run_options(&tokens).map_err(|word| fail(&word.text))?;
     if let Some(word) = rest.first() {
         return Err(fail(&word.text));
     }
@@ -49,8 +49,8 @@ pub(in crate::crontab) fn options_in_comment(
     let mut written = Vec::new();
     for option in options {
         // A comment may have a `%` with or without its backslash.
-        let unescaped = option.alone(text).replace("\\%", "%");
-        written.push((option.name, job.escaped(&unescaped)));
+        let unescaped = option.text_without_cluster(text).replace("\\%", "%");
+        written.push((option.name, job.escape_percent(&unescaped)));
     }
     Ok(written)
 }

@@ -21,8 +21,9 @@ pub(in crate::crontab) fn expanded_arguments(
 
     let mut expanded = Vec::new();
     for word in arguments {
-        if let Some(text) = with_values(job.written(word), |name| job.variables.get(name))
-            && let Some(words) = shell::tokens(&text)
+        if let Some(text) =
+            substitute_variables(job.source_text(word), |name| job.variables.get(name))
+            && let Some(words) = shell::tokenize(&text)
         {
             expanded.extend(words);
         } else {
@@ -59,14 +60,17 @@ fn position_in_line(job: &JobLine<'_>, word: &ShellToken) -> Option<usize> {
 
 /// Returns a word, as it is written, with quoted values in place of its variables. Returns `None` if it
 /// has any other substitution, or a backslash.
-fn with_values<'a>(word: &str, value_of: impl Fn(&str) -> Option<&'a str>) -> Option<String> {
+fn substitute_variables<'a>(
+    word: &str,
+    value_of: impl Fn(&str) -> Option<&'a str>,
+) -> Option<String> {
     let mut result = String::new();
     let mut quote = None;
     let mut letters = word.chars();
-    while let Some(letter) = letters.next() {
-        match (quote, letter) {
-            (None, '\'' | '"') => quote = Some(letter),
-            (Some(open), _) if open == letter => quote = None,
+    while let Some(c) = letters.next() {
+        match (quote, c) {
+            (None, '\'' | '"') => quote = Some(c),
+            (Some(open), _) if open == c => quote = None,
             (None | Some('"'), '\\' | '`') => return None,
             (None | Some('"'), '$') => {
                 let (name, rest) = split_name(letters.as_str())?;
@@ -80,7 +84,7 @@ fn with_values<'a>(word: &str, value_of: impl Fn(&str) -> Option<&'a str>) -> Op
             }
             _ => {}
         }
-        result.push(letter);
+        result.push(c);
     }
     Some(result)
 }
@@ -90,7 +94,7 @@ fn split_name(text: &str) -> Option<(&str, &str)> {
     if let Some(inside) = text.strip_prefix('{') {
         return inside.split_once('}');
     }
-    let end = text.find(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     Some(text.split_at(end.unwrap_or(text.len())))
 }
 
@@ -124,8 +128,9 @@ mod tests {
                 "\"'$V'\"$V",
                 "''$V",
             ] {
-                let text = with_values(word, |name| (name == "V").then_some(value)).expect(word);
-                let words = shell::tokens(&text).expect(word).into_iter();
+                let text =
+                    substitute_variables(word, |name| (name == "V").then_some(value)).expect(word);
+                let words = shell::tokenize(&text).expect(word).into_iter();
                 let ours = String::from_iter(words.map(|word| word.text + "|"));
                 let script = format!("for word in {word}; do printf '%s|' \"$word\"; done");
                 #[expect(clippy::disallowed_methods, reason = "the test needs a shell")]

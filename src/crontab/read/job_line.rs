@@ -71,7 +71,7 @@ impl JobLine<'_> {
     }
 
     /// Protects the `%` in a new part of its command from cron.
-    pub(in crate::crontab) fn escaped(&self, text: &str) -> String {
+    pub(in crate::crontab) fn escape_percent(&self, text: &str) -> String {
         match self.format {
             Format::Busybox => text.to_owned(),
             Format::User | Format::System => text.replace('%', "\\%"),
@@ -95,11 +95,11 @@ impl JobLine<'_> {
     }
 
     /// Returns a token as the line has it, with its quotes.
-    pub(in crate::crontab) fn written(&self, token: &ShellToken) -> &str {
+    pub(in crate::crontab) fn source_text(&self, token: &ShellToken) -> &str {
         &self.command[token.span.clone()]
     }
 
-    pub(in crate::crontab) fn warning_of_cut(&self) -> Option<LineNote> {
+    pub(in crate::crontab) fn percent_cut_warning(&self) -> Option<LineNote> {
         let what = self.cut?;
         Some(self.note(format!(
             "cron ends the command at a % within {what}; write \\%"
@@ -181,13 +181,13 @@ fn read_command(
     if format == Format::Busybox {
         // BusyBox knows no `%`, and ends the line at any `#`.
         let command = text.split('#').next().unwrap_or_default();
-        return Ok((shell::tokens(command).ok_or(unclosed)?, None));
+        return Ok((shell::tokenize(command).ok_or(unclosed)?, None));
     }
 
     let (command, input) = text.split_at(first_percent(text).unwrap_or(text.len()));
-    let Some(tokens) = shell::tokens(command) else {
+    let Some(tokens) = shell::tokenize(command) else {
         // Such a line works only under BusyBox. Taken whole, it goes on working there.
-        return Ok((shell::tokens(text).ok_or(unclosed)?, Some("a quotation")));
+        return Ok((shell::tokenize(text).ok_or(unclosed)?, Some("a quotation")));
     };
     let cut = cuts_a_word(command, &tokens, input).then_some("a word");
     Ok((tokens, cut))
@@ -196,11 +196,11 @@ fn read_command(
 /// Returns the position of the first `%` that no backslash protects.
 fn first_percent(text: &str) -> Option<usize> {
     let mut is_escaped = false;
-    for (at, letter) in text.char_indices() {
-        if letter == '%' && !is_escaped {
+    for (at, c) in text.char_indices() {
+        if c == '%' && !is_escaped {
             return Some(at);
         }
-        is_escaped = letter == '\\' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
     }
     None
 }

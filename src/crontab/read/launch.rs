@@ -4,7 +4,7 @@ use clap::FromArgMatches as _;
 
 use super::command::simple_commands;
 use super::job_line::JobLine;
-use super::locked::Locked;
+use super::locked::LockedCommand;
 use super::shell::ShellToken;
 use super::steps::is_among;
 use super::table::Table;
@@ -18,7 +18,7 @@ const SETTINGS: [&str; 7] = [
 ];
 
 /// The only variables of a crontab that BusyBox's crond passes on to a job.
-const OF_BUSYBOX: [&str; 2] = ["PATH", "SHELL"];
+const PASSED_ON_BY_BUSYBOX: [&str; 2] = ["PATH", "SHELL"];
 
 /// The passwords of a database's own clients, which dblock may take for its own.
 const PASSWORDS: [&str; 2] = ["PGPASSWORD", "MYSQL_PWD"];
@@ -38,7 +38,10 @@ pub(crate) struct Launch<'a> {
 
 impl<'a> Launch<'a> {
     /// Returns `None` if the user or the settings are known only when cron runs the line.
-    pub(in crate::crontab) fn of(job: &JobLine<'a>, locked: &Locked<'_>) -> Option<Self> {
+    pub(in crate::crontab) fn from_locked(
+        job: &JobLine<'a>,
+        locked: &LockedCommand<'_>,
+    ) -> Option<Self> {
         if may_change_settings(locked.before) || locked.program.has_substitution() {
             return None;
         }
@@ -75,7 +78,7 @@ impl<'a> Launch<'a> {
     }
 
     /// Returns the launch that a job would have with these options for the store.
-    pub(in crate::crontab) fn planned(
+    pub(in crate::crontab) fn from_store_options(
         job: &JobLine<'a>,
         store_options: &[ShellToken],
     ) -> Option<Self> {
@@ -120,26 +123,28 @@ impl<'a> Launch<'a> {
 
     /// Returns the crontab's variables that reach dblock.
     pub(crate) fn variables(&self) -> Vec<(&'a str, &'a str)> {
-        self.passed_on(&[""])
+        self.passed_on_variables(&[""])
     }
 
     /// Returns the crontab's variables that reach dblock and may affect its settings.
     pub(crate) fn settings(&self) -> Vec<(&'a str, &'a str)> {
-        self.passed_on(&SETTINGS)
+        self.passed_on_variables(&SETTINGS)
     }
 
-    fn passed_on(&self, prefixes: &[&'static str]) -> Vec<(&'a str, &'a str)> {
+    fn passed_on_variables(&self, prefixes: &[&'static str]) -> Vec<(&'a str, &'a str)> {
         prefixes
             .iter()
             .flat_map(|prefix| self.variables.starting_with(prefix))
-            .filter(|(name, _)| self.format != Format::Busybox || OF_BUSYBOX.contains(name))
+            .filter(|(name, _)| {
+                self.format != Format::Busybox || PASSED_ON_BY_BUSYBOX.contains(name)
+            })
             .collect()
     }
 
     /// Returns a text that is equal for lines which reach the same store in the same way. A
     /// `password-command` may read any variable, so with `has_password_command` the other variables
     /// count too.
-    pub(crate) fn identity(&self, has_password_command: bool) -> String {
+    pub(crate) fn store_identity(&self, has_password_command: bool) -> String {
         let others = has_password_command.then(|| self.variables.digest());
         let settings = self.settings();
         let identity = (self.user, &self.program, &self.store, settings, others);
@@ -148,12 +153,12 @@ impl<'a> Launch<'a> {
 
     /// Returns the database clients' password variables, such as `PGPASSWORD`, that reach dblock.
     /// If the crontab also gives dblock its own password, dblock uses none of them.
-    pub(in crate::crontab) fn passwords(&self) -> Vec<&'a str> {
-        if !self.passed_on(&["DBLOCK_PASSWORD"]).is_empty() {
+    pub(in crate::crontab) fn password_variables(&self) -> Vec<&'a str> {
+        if !self.passed_on_variables(&["DBLOCK_PASSWORD"]).is_empty() {
             return Vec::new();
         }
 
-        self.passed_on(&PASSWORDS)
+        self.passed_on_variables(&PASSWORDS)
             .into_iter()
             .map(|(name, _)| name)
             .filter(|name| PASSWORDS.contains(name))

@@ -1,12 +1,12 @@
 //! A line that starts `dblock run`.
 
-use super::arguments::{RunOption, are_for_dblock, position_of_dblock, run_options};
+use super::arguments::{RunOption, are_for_dblock, parse_run_options, position_of_dblock};
 use super::command::{is_preparation, random_delay, simple_commands};
 use super::directives::NamedKeys;
 use super::job_line::JobLine;
 use super::naming::looks_generated;
 use super::shell::ShellToken;
-use super::steps::{ShellStep, steps};
+use super::steps::{ShellStep, parse_steps};
 use super::times::Times;
 use crate::crontab::note::LineNote;
 
@@ -17,22 +17,22 @@ pub(in crate::crontab) fn mentions_dblock(job: &JobLine<'_>) -> bool {
 
 /// Returns whether a command starts `dblock run`, if only within a script.
 pub(in crate::crontab) fn runs_job(job: &JobLine<'_>) -> bool {
-    Locked::of(job).is_some() || job.command.contains("dblock run ")
+    LockedCommand::parse(job).is_some() || job.command.contains("dblock run ")
 }
 
 /// Returns the steps of a line that start dblock, with whichever command.
 pub(in crate::crontab) fn calls_of_dblock(job: &JobLine<'_>, named: &NamedKeys) -> Vec<ShellStep> {
-    let locked = Locked::of(job);
+    let locked = LockedCommand::parse(job);
     let dblock = match &locked {
         // A conversion may have named dblock by a path with another name.
         Some(locked) if locked.is_converted(job, named) => locked.program.file_name(),
         _ => "dblock",
     };
 
-    let mut calls = steps(&job.tokens);
+    let mut calls = parse_steps(&job.tokens);
     if let Some(locked) = &locked {
         // The job may be a second dblock.
-        calls.extend(steps(locked.command));
+        calls.extend(parse_steps(locked.command));
     }
     calls.retain(|step| step.program() == dblock && are_for_dblock(&step.words[1..]));
     calls
@@ -40,7 +40,7 @@ pub(in crate::crontab) fn calls_of_dblock(job: &JobLine<'_>, named: &NamedKeys) 
 
 /// The parts of a command that starts `dblock run`.
 #[derive(Debug)]
-pub(in crate::crontab) struct Locked<'a> {
+pub(in crate::crontab) struct LockedCommand<'a> {
     /// Commands and launchers before dblock.
     pub before: &'a [ShellToken],
     /// The word that names dblock.
@@ -52,8 +52,8 @@ pub(in crate::crontab) struct Locked<'a> {
     pub after: &'a [ShellToken],
 }
 
-impl<'a> Locked<'a> {
-    pub(in crate::crontab) fn of(job: &'a JobLine<'_>) -> Option<Self> {
+impl<'a> LockedCommand<'a> {
+    pub(in crate::crontab) fn parse(job: &'a JobLine<'_>) -> Option<Self> {
         let (before, rest) = job.tokens.split_at(position_of_dblock(&job.tokens)?);
         let [program, run, rest @ ..] = rest else {
             return None;
@@ -62,7 +62,7 @@ impl<'a> Locked<'a> {
             return None;
         }
 
-        let (options, mut rest) = run_options(rest).ok()?;
+        let (options, mut rest) = parse_run_options(rest).ok()?;
         if rest.first().is_some_and(|token| token.text == "--") {
             rest = &rest[1..];
         }
@@ -91,7 +91,7 @@ impl<'a> Locked<'a> {
     }
 
     /// Returns the words of its job, for comparison.
-    pub(in crate::crontab) fn identity(&self) -> Vec<&'a str> {
+    pub(in crate::crontab) fn job_words(&self) -> Vec<&'a str> {
         self.command.iter().map(|word| &*word.text).collect()
     }
 
@@ -101,21 +101,21 @@ impl<'a> Locked<'a> {
         !simple_commands(self.before).any(|command| TESTS.contains(&command[0].file_name()))
     }
 
-    pub(in crate::crontab) fn runs_once(&self) -> bool {
+    pub(in crate::crontab) fn has_once_option(&self) -> bool {
         self.option("once").is_some() || self.option("once-per").is_some()
     }
 
     /// Returns whether cron alone might run the job more often on one host than dblock does.
     pub(in crate::crontab) fn may_skip_starts(&self, job: &JobLine<'_>) -> bool {
-        if self.runs_once() {
+        if self.has_once_option() {
             return true;
         }
         let Some(every) = self.value("every") else {
             return false;
         };
 
-        match Times::of(job) {
-            Ok(Some(times)) => !times.are_all_due(every),
+        match Times::from_job(job) {
+            Ok(Some(times)) => !times.is_due_at_each_start(every),
             Ok(None) | Err(_) => true,
         }
     }
@@ -157,10 +157,13 @@ impl<'a> Locked<'a> {
         let token = self
             .unprotected_before()
             .or_else(|| self.unprotected_after())?;
-        let operator = job.written(token);
+        let operator = job.source_text(token);
 
         // Without pipefail, dblock would take the status of the pipe's last command for the job's.
-        let has_pipe = job.tokens.iter().any(|token| token.is(&["|", "|&"]));
+        let has_pipe = job
+            .tokens
+            .iter()
+            .any(|token| token.is_operator_in(&["|", "|&"]));
         let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
         let mut text = format!(
             "the {operator} is outside the lock, so it takes effect on every host; put the whole command \
@@ -171,7 +174,7 @@ impl<'a> Locked<'a> {
         let may_have_check = self
             .before
             .iter()
-            .any(|word| word.is(&["&&", "||"]) || word.text == "if");
+            .any(|word| word.is_operator_in(&["&&", "||"]) || word.text == "if");
         if may_have_check {
             text += ", unless a part of it checks the host (see CHECKS OF THE HOST in \
                      'man dblock-crontab')";
@@ -184,7 +187,7 @@ impl<'a> Locked<'a> {
         let mut start = 0;
         for (at, token) in self.before.iter().enumerate() {
             if token.is_control() {
-                if token.is(&["|", "|&"]) || !is_preparation(&self.before[start..at]) {
+                if token.is_operator_in(&["|", "|&"]) || !is_preparation(&self.before[start..at]) {
                     return Some(token);
                 }
                 start = at + 1;

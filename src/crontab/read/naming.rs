@@ -16,16 +16,16 @@ const NAME_MAX: usize = 40;
 const CHECKSUM_DIGITS: usize = 4;
 
 /// Returns a key without its checksum.
-fn name_of(tokens: &[ShellToken]) -> String {
+fn job_name(tokens: &[ShellToken]) -> String {
     match piped_password(tokens) {
-        Some((_, reader)) if name_with_password(tokens).is_some() => name_of_command(reader),
+        Some((_, reader)) if legacy_name_with_password(tokens).is_some() => name_of_command(reader),
         _ => name_of_command(main_commands(tokens).next().unwrap_or(tokens)),
     }
 }
 
 /// Returns the name that version 0.2.1 gave to a job, if it has a word that the job pipes into
 /// another program as a password.
-pub(in crate::crontab) fn name_with_password(tokens: &[ShellToken]) -> Option<String> {
+pub(in crate::crontab) fn legacy_name_with_password(tokens: &[ShellToken]) -> Option<String> {
     let (writer, _) = piped_password(tokens)?;
     let name = name_of_command(writer);
     let has_argument = name != writer[0].file_name();
@@ -34,7 +34,7 @@ pub(in crate::crontab) fn name_with_password(tokens: &[ShellToken]) -> Option<St
 
 /// Returns a job's name and, if the name had to change because of a secret, the name that version
 /// 0.2.1 gave the job.
-pub(in crate::crontab) fn names_of(
+pub(in crate::crontab) fn current_and_legacy_name(
     tokens: &[ShellToken],
     has_password: fn(&str) -> bool,
 ) -> (String, Option<String>) {
@@ -42,10 +42,10 @@ pub(in crate::crontab) fn names_of(
         .iter()
         .map(|token| without_secret_query(token, has_password))
         .collect();
-    let name = name_of(&safe_tokens);
-    let name_with_query = name_of(tokens);
+    let name = job_name(&safe_tokens);
+    let name_with_query = job_name(tokens);
 
-    let former = match name_with_password(tokens) {
+    let former = match legacy_name_with_password(tokens) {
         Some(former) => Some(former),
         None if name_with_query != name => Some(name_with_query),
         None => None,
@@ -66,7 +66,7 @@ fn without_secret_query(token: &ShellToken, has_password: fn(&str) -> bool) -> S
 }
 
 /// Returns a generated key. The checksum covers everything that distinguishes the job from others.
-pub(in crate::crontab) fn key(name: &str, checksum: u32) -> String {
+pub(in crate::crontab) fn generated_key(name: &str, checksum: u32) -> String {
     format!("{name}-{:0CHECKSUM_DIGITS$x}", checksum & 0xffff)
 }
 
@@ -84,7 +84,7 @@ pub(in crate::crontab) fn fixed_key(name: &str, command: &str) -> String {
 /// Returns whether a name has a date such as 20270105 or 2027-01-05 in it.
 pub(in crate::crontab) fn has_date(name: &str) -> bool {
     name.replace(['-', '_', '.'], "")
-        .split(|letter: char| !letter.is_ascii_digit())
+        .split(|c: char| !c.is_ascii_digit())
         .any(|digits| digits.len() >= 8 && digits.starts_with("20"))
 }
 

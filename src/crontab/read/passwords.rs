@@ -2,7 +2,7 @@
 
 use super::command::main_commands;
 use super::shell::{self, ShellToken};
-use super::steps::{ShellStep, is_among, steps};
+use super::steps::{ShellStep, is_among, parse_steps};
 
 /// The words in the name of an option that is about a password.
 const SECRETS: &str = "pass passin passout passphrase passwd password secret token";
@@ -35,7 +35,7 @@ pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[
     let operator = tokens.iter().find(|token| token.span.start >= end)?;
 
     let prints = is_among("echo printf yes", writer[0].file_name()) && writer.len() > 1;
-    if prints && operator.is(&["|"]) && reads_password(reader) {
+    if prints && operator.is_operator_in(&["|"]) && reads_password(reader) {
         Some((writer, reader))
     } else {
         None
@@ -76,7 +76,7 @@ fn collect_passwords(command: &str, tokens: &[ShellToken], depth: u8, passwords:
     for script in tokens {
         if depth < DEPTH_MAX
             && script.text.len() < command.len()
-            && let Some(inner_tokens) = shell::tokens(&script.text)
+            && let Some(inner_tokens) = shell::tokenize(&script.text)
         {
             collect_passwords(&script.text, &inner_tokens, depth + 1, passwords);
         }
@@ -88,7 +88,7 @@ fn reads_password(command: &[ShellToken]) -> bool {
     if is_sudo_reading_input(command) {
         return true;
     }
-    steps(command)
+    parse_steps(command)
         .first()
         .is_some_and(|step| has_implicit_option(step) || has_explicit_option(step))
 }

@@ -2,14 +2,14 @@
 
 use super::command::is_preparation;
 use super::shell::{self, ShellToken, TokenKind};
-use super::steps::shell_call;
+use super::steps::parse_shell_call;
 use super::syntax;
 
 /// Returns the file that gets the errors of `SHELL -c SCRIPT`, if all work in the script has both of
 /// its streams redirected.
 pub(crate) fn file_for_errors(command: &str) -> Option<String> {
-    let call = shell_call(&shell::tokens(command)?)?;
-    let tokens = shell::tokens(&call.script.text)?;
+    let call = parse_shell_call(&shell::tokenize(command)?)?;
+    let tokens = shell::tokenize(&call.script.text)?;
     let list = syntax::parse(&tokens)?;
 
     let pipelines = list.iter().flat_map(|and_or| &and_or.pipelines);
@@ -18,7 +18,7 @@ pub(crate) fn file_for_errors(command: &str) -> Option<String> {
         if !is_preparation(command.tokens) {
             // The redirections of a group follow its last operator.
             let end = command.tokens.rsplit(ShellToken::is_control).next()?;
-            let error_file = of_simple_command(end)?;
+            let error_file = redirection_target(end)?;
             if file.is_none() {
                 file = Some(error_file);
             }
@@ -27,7 +27,7 @@ pub(crate) fn file_for_errors(command: &str) -> Option<String> {
     file.map(str::to_owned)
 }
 
-fn of_simple_command(tokens: &[ShellToken]) -> Option<&str> {
+fn redirection_target(tokens: &[ShellToken]) -> Option<&str> {
     let mut output = None;
     let mut errors = None;
     for pair in tokens

@@ -7,7 +7,7 @@ use super::command::random_delay;
 use super::directives::{NamedKeys, named_key, named_keys};
 use super::job_line::JobLine;
 use super::launch::Launch;
-use super::locked::Locked;
+use super::locked::LockedCommand;
 use super::redirections::file_for_errors;
 use super::syntax::span_of;
 use super::table::Table;
@@ -19,18 +19,18 @@ use crate::lock::Key;
 use crate::schedule::Every;
 
 pub(in crate::crontab) fn times_of(job: &JobLine<'_>) -> Result<Option<Times>, LineNote> {
-    Times::of(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
+    Times::from_job(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
 }
 
 /// A line with `--every`, and its own times.
 pub(in crate::crontab) struct ScheduledLine<'a> {
     pub job: &'a JobLine<'a>,
-    pub locked: Locked<'a>,
+    pub locked: LockedCommand<'a>,
     pub times: Times,
 }
 
 /// Returns the lines of each job that has `--every`.
-pub(in crate::crontab) fn scheduled<'a>(
+pub(in crate::crontab) fn scheduled_lines_by_job<'a>(
     table: &'a Table<'a>,
 ) -> Result<Vec<Vec<ScheduledLine<'a>>>, LineNote> {
     let mut jobs: Vec<Vec<ScheduledLine<'a>>> = Vec::new();
@@ -43,14 +43,14 @@ pub(in crate::crontab) fn scheduled<'a>(
             continue;
         };
         if let Some(delay) = random_delay(&job.tokens) {
-            times = times.delayed(delay.longest.min(durations::FOREVER));
+            times = times.with_delay(delay.longest.min(durations::FOREVER));
         }
 
         let key = match named_key(job) {
             Some(key) if !job.is_directive_stray => Some(key),
             _ => locked.value("key").map(str::to_owned),
         };
-        let identity = (key, locked.identity());
+        let identity = (key, locked.job_words());
 
         let index = *index_by_identity.entry(identity).or_insert(jobs.len());
         if index == jobs.len() {
@@ -61,8 +61,8 @@ pub(in crate::crontab) fn scheduled<'a>(
     Ok(jobs)
 }
 
-fn locked_with_every<'a>(job: &'a JobLine<'_>) -> Option<Locked<'a>> {
-    Locked::of(job).filter(|locked| locked.option("every").is_some())
+fn locked_with_every<'a>(job: &'a JobLine<'_>) -> Option<LockedCommand<'a>> {
+    LockedCommand::parse(job).filter(|locked| locked.option("every").is_some())
 }
 
 impl ScheduledLine<'_> {
@@ -80,8 +80,8 @@ impl ScheduledLine<'_> {
             return None;
         }
 
-        let right = times::every(self.job, lines.iter().map(|line| &line.times));
-        if given == right || times::fits(&right, given, self.locked.value("grace")) {
+        let right = times::every_value(self.job, lines.iter().map(|line| &line.times));
+        if given == right || times::starts_fit_every(&right, given, self.locked.value("grace")) {
             return None;
         }
         Some(right)
@@ -101,8 +101,8 @@ impl ScheduledLine<'_> {
         let fields = self.locked.value("every")?.strip_prefix(&zone)?;
 
         // A line that starts more often than its job is due can serve any time zone.
-        let starts = times::every(self.job, lines.iter().map(|line| &line.times));
-        times::fits(&starts, fields, None).then(|| fields.to_owned())
+        let starts = times::every_value(self.job, lines.iter().map(|line| &line.times));
+        times::starts_fit_every(&starts, fields, None).then(|| fields.to_owned())
     }
 }
 
@@ -131,9 +131,9 @@ pub(crate) struct ExpectedJob<'a> {
 }
 
 /// Returns the scheduled jobs of a crontab.
-pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>, LineNote> {
+pub(crate) fn expected_jobs<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>, LineNote> {
     let named = named_keys(table);
-    let jobs = scheduled(table)?;
+    let jobs = scheduled_lines_by_job(table)?;
     Ok(jobs
         .iter()
         .filter_map(|lines| expected_job(lines, &named))
@@ -168,8 +168,8 @@ fn is_ever_started(job: &JobLine<'_>) -> bool {
 
 /// Returns a note on each line with a scheduled job that [`expected`] leaves out: one whose key or schedule
 /// a shell expands, or one within a script.
-pub(crate) fn undeclarable(table: &Table<'_>) -> Vec<LineNote> {
-    let jobs = expected(table).unwrap_or_default();
+pub(crate) fn notes_on_undeclarable_jobs(table: &Table<'_>) -> Vec<LineNote> {
+    let jobs = expected_jobs(table).unwrap_or_default();
     let declared: HashSet<usize> = jobs.into_iter().flat_map(|job| job.lines).collect();
 
     let mut notes = Vec::new();
@@ -208,7 +208,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
     let length_of = |option| durations::duration(locked.value(option)?).ok();
     Some(ExpectedJob {
         key: Key::new(key).ok()?,
-        every: cli::every(&every).ok()?,
+        every: cli::parse_every(&every).ok()?,
         grace: length_of("grace"),
         wait: length_of("wait"),
         tz: job.zone("TZ").map(str::to_owned),
@@ -220,7 +220,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         lines: lines.iter().map(|line| line.job.line).collect(),
         is_converted: locked.is_converted(job, named),
         is_named: lines.iter().any(|line| named_key(line.job).is_some()),
-        launch: Launch::of(job, locked),
+        launch: Launch::from_locked(job, locked),
     })
 }
 

@@ -41,7 +41,7 @@ impl ShellToken {
     }
 
     /// Returns whether it is one of these control operators.
-    pub(in crate::crontab) fn is(&self, operators: &[&str]) -> bool {
+    pub(in crate::crontab) fn is_operator_in(&self, operators: &[&str]) -> bool {
         self.is_control() && operators.contains(&&*self.text)
     }
 
@@ -84,7 +84,7 @@ pub(super) fn may_have_substitution(word: &str) -> bool {
 }
 
 /// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.
-pub(in crate::crontab) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
+pub(in crate::crontab) fn tokenize(command: &str) -> Option<Vec<ShellToken>> {
     let mut tokens = Vec::new();
     let mut at = 0;
     loop {
@@ -94,7 +94,7 @@ pub(in crate::crontab) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
             return Some(tokens);
         }
 
-        let (length, text, kind) = operator(rest).or_else(|| word(rest))?;
+        let (length, text, kind) = read_operator(rest).or_else(|| read_word(rest))?;
         let span = at..at + length;
         at = span.end;
         let descriptor = if kind == TokenKind::Redirection
@@ -115,7 +115,7 @@ pub(in crate::crontab) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
 }
 
 /// Reads the operator at the beginning of a text. Returns its length, its text and its kind.
-fn operator(text: &str) -> Option<(usize, String, TokenKind)> {
+fn read_operator(text: &str) -> Option<(usize, String, TokenKind)> {
     // A redirection may begin with the number of a descriptor.
     let after_digits = text.trim_start_matches(|c: char| c.is_ascii_digit());
     let rest = if after_digits.starts_with(['<', '>']) {
@@ -137,18 +137,18 @@ fn operator(text: &str) -> Option<(usize, String, TokenKind)> {
 }
 
 /// Reads the word at the beginning of a text. Returns its length, its value and its kind.
-fn word(text: &str) -> Option<(usize, String, TokenKind)> {
+fn read_word(text: &str) -> Option<(usize, String, TokenKind)> {
     let mut letters = text.char_indices().peekable();
     let mut value = String::new();
     let mut kind = TokenKind::Literal;
     let mut quote = None;
-    while let Some((at, letter)) = letters.next() {
-        match (quote, letter) {
+    while let Some((at, c)) = letters.next() {
+        match (quote, c) {
             (None, ' ' | '\t' | ';' | '&' | '|' | '<' | '>' | '(' | ')') => {
                 return Some((at, value, kind));
             }
-            (None, '\'' | '"') => quote = Some(letter),
-            (Some(open), _) if open == letter => quote = None,
+            (None, '\'' | '"') => quote = Some(c),
+            (Some(open), _) if open == c => quote = None,
             (None | Some('"'), '\\') => {
                 kind = TokenKind::Expanded;
                 if let Some((_, escaped)) = letters.next() {
@@ -157,15 +157,15 @@ fn word(text: &str) -> Option<(usize, String, TokenKind)> {
             }
             (None | Some('"'), '$' | '`') => {
                 kind = TokenKind::Expanded;
-                skip_substitution(letter, &mut letters, 0)?;
+                skip_substitution(c, &mut letters, 0)?;
                 let end = letters.peek().map_or(text.len(), |(end, _)| *end);
                 value += &text[at..end];
             }
             (None, '*' | '?' | '[' | '~' | '{') | (_, '\\') => {
                 kind = TokenKind::Expanded;
-                value.push(letter);
+                value.push(c);
             }
-            _ => value.push(letter),
+            _ => value.push(c),
         }
     }
 
@@ -179,12 +179,12 @@ fn word(text: &str) -> Option<(usize, String, TokenKind)> {
 pub(in crate::crontab) fn with_placeholders(word: &str) -> String {
     let mut result = String::new();
     let mut letters = word.char_indices().peekable();
-    while let Some((_, letter)) = letters.next() {
-        if ['$', '`'].contains(&letter) {
-            _ = skip_substitution(letter, &mut letters, 0);
+    while let Some((_, c)) = letters.next() {
+        if ['$', '`'].contains(&c) {
+            _ = skip_substitution(c, &mut letters, 0);
             result.push('x');
         } else {
-            result.push(letter);
+            result.push(c);
         }
     }
     result

@@ -153,7 +153,7 @@ impl ShellStep {
 
     /// Returns a copy with `is_condition` cleared. `role_of_step` treats every condition as a test,
     /// so use this to get the role of the program itself, such as `curl` in `if curl URL`.
-    pub(in crate::crontab) fn without_condition(&self) -> Self {
+    pub(in crate::crontab) fn as_non_condition(&self) -> Self {
         Self {
             is_condition: false,
             ..self.clone()
@@ -165,7 +165,7 @@ impl ShellStep {
     }
 
     /// Returns whether the program is found in `PATH`, or lies where a system installs programs.
-    pub(in crate::crontab) fn is_of_system(&self) -> bool {
+    pub(in crate::crontab) fn is_system_program(&self) -> bool {
         let path = &self.words[0].text;
         !path.contains('/') || SYSTEM_PATHS.iter().any(|start| path.starts_with(start))
     }
@@ -181,7 +181,7 @@ impl ShellStep {
 
     /// Returns the path of the script that an interpreter is given, or else that of the program.
     pub(in crate::crontab) fn script(&self) -> &str {
-        let is_version = |letter: char| letter.is_ascii_digit() || letter == '.';
+        let is_version = |c: char| c.is_ascii_digit() || c == '.';
         let name = self.program().trim_end_matches(is_version);
         match self.operands().next() {
             Some(script) if is_among(INTERPRETERS, name) => script,
@@ -190,13 +190,13 @@ impl ShellStep {
     }
 
     /// Returns whether its status decides which command runs next.
-    pub(in crate::crontab) fn decides(&self) -> bool {
+    pub(in crate::crontab) fn decides_next_command(&self) -> bool {
         self.is_condition || ["&&", "||"].contains(&&*self.operator_after)
     }
 }
 
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
-pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
+pub(in crate::crontab) fn parse_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
     collect_steps(tokens, 0, &mut steps);
     steps
@@ -217,8 +217,8 @@ impl ShellCall {
     }
 
     /// Returns whether the shell gets an option such as `-e`, perhaps among other letters.
-    pub(in crate::crontab) fn has_flag(&self, letter: char) -> bool {
-        let has_letter = |word: &ShellToken| is_short_option(word) && word.text.contains(letter);
+    pub(in crate::crontab) fn has_flag(&self, c: char) -> bool {
+        let has_letter = |word: &ShellToken| is_short_option(word) && word.text.contains(c);
         self.is_shell() && self.options.iter().any(has_letter)
     }
 
@@ -233,7 +233,7 @@ impl ShellCall {
 }
 
 /// Returns the parts of a simple command that gives a script to a shell, perhaps behind launchers.
-pub(in crate::crontab) fn shell_call(command: &[ShellToken]) -> Option<ShellCall> {
+pub(in crate::crontab) fn parse_shell_call(command: &[ShellToken]) -> Option<ShellCall> {
     let words = without_redirections(command);
     let words = without_launchers(&words);
     let [program, options @ .., script] = words else {
@@ -285,7 +285,7 @@ fn collect_flocked_files(tokens: &[ShellToken], depth: usize, files: &mut Vec<St
                 files.push(operand.text.clone());
             }
         } else if token.text.contains("flock ") && depth < DEPTH_MAX {
-            let script = shell::tokens(&token.text).unwrap_or_default();
+            let script = shell::tokenize(&token.text).unwrap_or_default();
             collect_flocked_files(&script, depth + 1, files);
         }
     }
@@ -312,7 +312,7 @@ fn collect_steps(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>
         // An operator after a closing parenthesis belongs to the last step inside the parentheses.
         if let Some(operator) = piece.last()
             && operator.is_control()
-            && !operator.is(&["(", ")"])
+            && !operator.is_operator_in(&["(", ")"])
             && let Some(step) = steps.last_mut()
         {
             step.operator_after.clone_from(&operator.text);
@@ -374,7 +374,7 @@ fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
         return None;
     }
 
-    let mut tokens = shell::tokens(&script.text)?;
+    let mut tokens = shell::tokenize(&script.text)?;
     if script.has_substitution() {
         // The outer shell expands `$` and backticks, even within the inner script's quotes.
         for token in &mut tokens {
@@ -407,7 +407,7 @@ mod tests {
             ("stdbuf -oL timeout --signal KILL 5 job", "job"),
             (">log", ""),
         ] {
-            let steps = steps(&shell::tokens(command).expect(command));
+            let steps = parse_steps(&shell::tokenize(command).expect(command));
             let programs = steps
                 .iter()
                 .map(|step| step.program().to_owned() + &step.operator_after);

@@ -57,7 +57,7 @@ pub(in crate::crontab) fn span_of(tokens: &[ShellToken]) -> Range<usize> {
 /// Returns the list that the tokens form, or `None` if they have any other syntax, such as a function.
 pub(in crate::crontab) fn parse(tokens: &[ShellToken]) -> Option<Vec<AndOr<'_>>> {
     let mut parser = Parser { tokens, at: 0 };
-    let list = parser.list(0)?;
+    let list = parser.parse_list(0)?;
     parser.peek().is_none().then_some(list)
 }
 
@@ -77,11 +77,11 @@ impl<'t> Parser<'t> {
         Some(token)
     }
 
-    fn list(&mut self, depth: usize) -> Option<Vec<AndOr<'t>>> {
+    fn parse_list(&mut self, depth: usize) -> Option<Vec<AndOr<'t>>> {
         let mut list = Vec::new();
         while self.peek().is_some_and(|token| !ends_group(token)) {
-            let mut and_or = self.and_or(depth)?;
-            let separator = self.take_if(|token| token.is(&[";", "&"]));
+            let mut and_or = self.parse_and_or(depth)?;
+            let separator = self.take_if(|token| token.is_operator_in(&[";", "&"]));
             and_or.is_in_background = separator.is_some_and(|token| token.text == "&");
             list.push(and_or);
             if separator.is_none() {
@@ -92,11 +92,11 @@ impl<'t> Parser<'t> {
         if list.is_empty() { None } else { Some(list) }
     }
 
-    fn and_or(&mut self, depth: usize) -> Option<AndOr<'t>> {
+    fn parse_and_or(&mut self, depth: usize) -> Option<AndOr<'t>> {
         let start = self.at;
-        let mut pipelines = vec![self.pipeline(false, depth)?];
-        while let Some(operator) = self.take_if(|token| token.is(&["&&", "||"])) {
-            pipelines.push(self.pipeline(operator.text == "||", depth)?);
+        let mut pipelines = vec![self.parse_pipeline(false, depth)?];
+        while let Some(operator) = self.take_if(|token| token.is_operator_in(&["&&", "||"])) {
+            pipelines.push(self.parse_pipeline(operator.text == "||", depth)?);
         }
 
         Some(AndOr {
@@ -106,12 +106,15 @@ impl<'t> Parser<'t> {
         })
     }
 
-    fn pipeline(&mut self, runs_on_failure: bool, depth: usize) -> Option<Pipeline<'t>> {
+    fn parse_pipeline(&mut self, runs_on_failure: bool, depth: usize) -> Option<Pipeline<'t>> {
         let start = self.at;
         self.take_if(|token| is_reserved(token, "!"));
-        let mut commands = vec![self.command(depth)?];
-        while self.take_if(|token| token.is(&["|", "|&"])).is_some() {
-            commands.push(self.command(depth)?);
+        let mut commands = vec![self.parse_command(depth)?];
+        while self
+            .take_if(|token| token.is_operator_in(&["|", "|&"]))
+            .is_some()
+        {
+            commands.push(self.parse_command(depth)?);
         }
 
         Some(Pipeline {
@@ -121,18 +124,18 @@ impl<'t> Parser<'t> {
         })
     }
 
-    fn command(&mut self, depth: usize) -> Option<Command<'t>> {
+    fn parse_command(&mut self, depth: usize) -> Option<Command<'t>> {
         if depth > DEPTH_MAX {
             return None;
         }
 
         let start = self.at;
-        let kind = if self.take_if(|token| token.is(&["("])).is_some() {
-            let list = self.list(depth + 1)?;
-            self.take_if(|token| token.is(&[")"]))?;
+        let kind = if self.take_if(|token| token.is_operator_in(&["("])).is_some() {
+            let list = self.parse_list(depth + 1)?;
+            self.take_if(|token| token.is_operator_in(&[")"]))?;
             CommandKind::Group(list)
         } else if self.take_if(|token| is_reserved(token, "{")).is_some() {
-            let list = self.list(depth + 1)?;
+            let list = self.parse_list(depth + 1)?;
             self.take_if(|token| is_reserved(token, "}"))?;
             CommandKind::Group(list)
         } else if is_reserved(self.peek()?, COMPOUND_BEGINNINGS) {
@@ -174,7 +177,7 @@ impl<'t> Parser<'t> {
 }
 
 fn ends_group(token: &ShellToken) -> bool {
-    token.is(&[")"]) || is_reserved(token, "}")
+    token.is_operator_in(&[")"]) || is_reserved(token, "}")
 }
 
 /// Returns whether a token is one of these words, without any quotes.

@@ -14,7 +14,7 @@ pub(crate) trait NameLookup {
     fn has_user(&self, name: &str) -> bool;
 
     /// Returns whether a shell with this `PATH` can start a program.
-    fn finds(&self, program: &str, path: &str) -> bool;
+    fn finds_program(&self, program: &str, path: &str) -> bool;
 }
 
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl<'a> Table<'a> {
 
     fn parse(text: &'a str, format: Format) -> Result<Self, LineNote> {
         let lines = Vec::from_iter(text.split_inclusive('\n'));
-        let assignments = Rc::new(assignments(&lines));
+        let assignments = Rc::new(parse_assignments(&lines));
 
         let mut reader = TableReader::default();
         for (line, whole) in (1..).zip(&lines) {
@@ -65,10 +65,10 @@ impl<'a> Table<'a> {
                 ));
             }
 
-            let content = content(whole);
+            let content = trim_line(whole);
             if let Some(comment) = content.strip_prefix('#') {
                 reader.add_comment(line, comment)?;
-            } else if !content.is_empty() && variable(content).is_none() {
+            } else if !content.is_empty() && parse_variable(content).is_none() {
                 let variables = Variables::at(line, &assignments);
                 let job = JobLine::parse(line, whole, format, variables)
                     .map_err(|why| LineNote::new(line, why))?;
@@ -85,7 +85,7 @@ impl<'a> Table<'a> {
         }
 
         Ok(Self {
-            errors: errors(&lines),
+            errors: syntax_errors(&lines),
             variables: Variables::at(usize::MAX, &assignments),
             lines,
             jobs: reader.jobs,
@@ -106,7 +106,7 @@ fn begins_with_user(job: &JobLine<'_>, host: &dyn NameLookup) -> bool {
 
     // Debian has users named mail, sync and backup, which may be programs as well.
     host.has_user(&first.text)
-        && !host.finds(&first.text, job.path())
+        && !host.finds_program(&first.text, job.path())
         && second.kind != TokenKind::Redirection
         && !second.text.starts_with('-')
 }
@@ -127,7 +127,7 @@ struct TableReader<'a> {
 impl<'a> TableReader<'a> {
     /// The comment is given without its `#`.
     fn add_comment(&mut self, line: usize, comment: &'a str) -> Result<(), LineNote> {
-        if let Some(text) = comments::directive(comment) {
+        if let Some(text) = comments::parse_directive(comment) {
             // A skip whose entry is gone gives way to the next job's own comment.
             if self.directive.is_some() && !self.skip_owner.is_missing() {
                 return Err(LineNote::new(
@@ -138,7 +138,7 @@ impl<'a> TableReader<'a> {
             self.directive = Some((line, text.trim()));
             self.is_directive_stray = false;
             self.skip_owner = SkipOwner::None;
-        } else if let Some(name) = comments::skip_owner(comment) {
+        } else if let Some(name) = comments::parse_skip_owner(comment) {
             if self.has_waiting_skip() {
                 self.skip_owner = SkipOwner::Missing(name);
             }
@@ -183,7 +183,7 @@ impl<'a> TableReader<'a> {
             job.is_directive_stray = self.is_directive_stray || self.skip_owner.is_missing();
             job.skip_owner = self.skip_owner;
         }
-        job.marker = self.markers.take();
+        job.marker = self.markers.take_for_next_job();
 
         let trailing_comment = job.tail.trim_start().strip_prefix('#');
         if trailing_comment.is_some_and(comments::resembles_directive) {
@@ -204,11 +204,11 @@ impl<'a> TableReader<'a> {
     }
 }
 
-fn content(line: &str) -> &str {
+fn trim_line(line: &str) -> &str {
     line.trim_matches([' ', '\t', '\r', '\n', '\u{feff}'])
 }
 
-fn assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
+fn parse_assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
     let mut assignments = Assignments::default();
     for (line, name, value) in written_variables(lines) {
         assignments.add(line, without_quotes(name), without_quotes(value));
@@ -221,7 +221,7 @@ pub(in crate::crontab) fn written_variables<'a>(
     lines: &[&'a str],
 ) -> impl Iterator<Item = (usize, &'a str, &'a str)> {
     (1..).zip(lines).filter_map(|(line, whole)| {
-        let (name, value) = variable(content(whole))?;
+        let (name, value) = parse_variable(trim_line(whole))?;
         if name.starts_with('#') {
             return None;
         }
@@ -229,7 +229,7 @@ pub(in crate::crontab) fn written_variables<'a>(
     })
 }
 
-fn errors(lines: &[&str]) -> Vec<LineNote> {
+fn syntax_errors(lines: &[&str]) -> Vec<LineNote> {
     let mut errors = Vec::new();
     if let Some(first) = lines.first()
         && first.starts_with('\u{feff}')
@@ -249,7 +249,7 @@ fn errors(lines: &[&str]) -> Vec<LineNote> {
 }
 
 /// Reads `NAME = value`, either of which may be in quotes.
-fn variable(line: &str) -> Option<(&str, &str)> {
+fn parse_variable(line: &str) -> Option<(&str, &str)> {
     let (name, value) = line.split_once('=')?;
     let name = name.trim_matches(BLANKS);
     let value = value.trim_matches(BLANKS);

@@ -20,13 +20,13 @@ pub(in crate::crontab) struct Times {
 
 impl Times {
     /// Returns `None` for a line that has no due times.
-    pub(in crate::crontab) fn of(job: &JobLine<'_>) -> Result<Option<Self>, String> {
+    pub(in crate::crontab) fn from_job(job: &JobLine<'_>) -> Result<Option<Self>, String> {
         let (mut fields, mut spread) = match &*job.fields {
             "@reboot" => return Ok(None),
             fields => cli::earliest_times(fields)?,
         };
         if job.format == Format::Busybox {
-            fields = as_busybox_reads(&fields);
+            fields = fields_for_busybox(&fields);
         }
         if let Some(delay) = job.variable("RANDOM_DELAY")
             && let Ok(minutes) = delay.parse::<u16>()
@@ -39,32 +39,32 @@ impl Times {
             calendar => calendar?,
         };
         Ok(Some(Self {
-            period: calendar.gaps().0,
+            period: calendar.min_and_max_period().0,
             fields,
             spread,
         }))
     }
 
     /// Returns whether the job is due at each start of the line, with this value of `--every`.
-    pub(super) fn are_all_due(&self, every: &str) -> bool {
-        match cli::every(every) {
+    pub(super) fn is_due_at_each_start(&self, every: &str) -> bool {
+        match cli::parse_every(every) {
             Ok(Every::Calendar(due)) => self
                 .fields
                 .parse::<Calendar>()
                 .is_ok_and(|starts| due.includes(&starts)),
-            Ok(Every::Interval(length)) => length <= self.period,
+            Ok(Every::Interval(interval)) => interval <= self.period,
             Err(_) => false,
         }
     }
 
-    pub(super) fn delayed(mut self, delay: Duration) -> Self {
+    pub(super) fn with_delay(mut self, delay: Duration) -> Self {
         self.spread += delay;
         self
     }
 }
 
 /// BusyBox counts a step in the days of the month from 0.
-fn as_busybox_reads(fields: &str) -> String {
+fn fields_for_busybox(fields: &str) -> String {
     let mut fields = Vec::from_iter(fields.split(' ').map(str::to_owned));
     if let Some(days) = fields.get_mut(2)
         && let Some(step) = days.strip_prefix("*/")
@@ -75,7 +75,7 @@ fn as_busybox_reads(fields: &str) -> String {
 }
 
 /// Returns the value of `--every` for all lines of one job.
-pub(in crate::crontab) fn every<'a>(
+pub(in crate::crontab) fn every_value<'a>(
     job: &JobLine<'_>,
     lines: impl IntoIterator<Item = &'a Times>,
 ) -> String {
@@ -94,7 +94,9 @@ pub(in crate::crontab) fn every<'a>(
 }
 
 /// Returns the value of `--grace`, if any line may start late.
-pub(in crate::crontab) fn grace<'a>(lines: impl IntoIterator<Item = &'a Times>) -> Option<String> {
+pub(in crate::crontab) fn grace_value<'a>(
+    lines: impl IntoIterator<Item = &'a Times>,
+) -> Option<String> {
     let longest = lines
         .into_iter()
         .filter(|times| !times.spread.is_zero())
@@ -104,7 +106,7 @@ pub(in crate::crontab) fn grace<'a>(lines: impl IntoIterator<Item = &'a Times>) 
 }
 
 /// Returns whether the starts of some lines fit a given `--every` and `--grace`.
-pub(super) fn fits(lines: &str, every: &str, grace: Option<&str>) -> bool {
+pub(super) fn starts_fit_every(lines: &str, every: &str, grace: Option<&str>) -> bool {
     let Ok(starts) = lines.parse::<Calendar>() else {
         return true;
     };
@@ -112,13 +114,13 @@ pub(super) fn fits(lines: &str, every: &str, grace: Option<&str>) -> bool {
         .and_then(|text| durations::duration(text).ok())
         .unwrap_or_default();
 
-    match cli::every(every) {
+    match cli::parse_every(every) {
         Ok(Every::Calendar(due)) => {
             let both_name_a_zone = lines.starts_with("CRON_TZ=") && every.starts_with("CRON_TZ=");
             let zones_differ = both_name_a_zone && starts.zone() != due.zone();
             !zones_differ && fits_calendar(&starts, &due, grace)
         }
-        Ok(Every::Interval(length)) => fits_interval(&starts, length, grace),
+        Ok(Every::Interval(interval)) => fits_interval(&starts, interval, grace),
         Err(_) => false,
     }
 }
@@ -132,15 +134,16 @@ fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
     }
 
     // With a long grace, a line deliberately starts more often than its job is due.
-    let (shortest_gap, _) = due.gaps();
+    let (shortest_gap, _) = due.min_and_max_period();
     grace >= shortest_gap / 2 || starts.is_never_later_than(due, grace)
 }
 
-fn fits_interval(starts: &Calendar, length: Duration, grace: Duration) -> bool {
-    let (shortest_gap, longest_gap) = starts.gaps();
-    let has_long_grace = grace >= length / 2;
-    let starts_too_often =
-        shortest_gap <= length / 2 && !has_long_grace && !starts.comes_in_bursts(grace, length / 2);
-    let starts_too_rarely = longest_gap > length + grace.max(length / 4);
+fn fits_interval(starts: &Calendar, interval: Duration, grace: Duration) -> bool {
+    let (shortest_gap, longest_gap) = starts.min_and_max_period();
+    let has_long_grace = grace >= interval / 2;
+    let starts_too_often = shortest_gap <= interval / 2
+        && !has_long_grace
+        && !starts.comes_in_bursts(grace, interval / 2);
+    let starts_too_rarely = longest_gap > interval + grace.max(interval / 4);
     !starts_too_often && !starts_too_rarely
 }

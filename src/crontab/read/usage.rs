@@ -11,8 +11,8 @@ const MISSING_PROGRAM: &str = "a word before -- runs as the job, but is not a pr
      write a value as one word, such as 30m; a switch takes no value, and is on whenever it is given";
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
-pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
-    let error = first_error(arguments)?;
+pub(in crate::crontab) fn certain_usage_error(arguments: &[ShellToken]) -> Option<String> {
+    let error = literal_clap_error(arguments)?;
 
     // A substitution may stand for any number of words. So where there is one, only a mistake
     // in a word that is written out is certain.
@@ -24,14 +24,15 @@ pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
 
 /// Returns the usage error for `true` or `false` after a switch, which [`refusal`] omits if the
 /// options contain a substitution.
-pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Option<String> {
+pub(in crate::crontab) fn stray_word_error(arguments: &[ShellToken]) -> Option<String> {
     let line = UnexpandedLine::parse(command_line(arguments))?;
-    let error = line.stray_word()?.mistake()?;
-    let (options, job) = arguments.split_at(arguments.len() - line.job().len());
+    let error = line.stray_word()?.usage_error()?;
+    let (options, job) = arguments.split_at(arguments.len() - line.job_words().len());
 
     // Without `--`, a substitution may expand to the job's program, as in `$JOB --quiet true x`.
     // The switch then belongs to the job and not to dblock.
-    let may_be_within_job = has_substitution_in_options(options) && !line.job().contains(&"--");
+    let may_be_within_job =
+        has_substitution_in_options(options) && !line.job_words().contains(&"--");
     let may_be_whole_job = job[1..].iter().all(ShellToken::may_expand_to_nothing);
     if may_be_within_job || may_be_whole_job {
         return None;
@@ -42,13 +43,13 @@ pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Opt
 /// Returns the usage error that dblock probably gives for `expanded`, the arguments with known
 /// variables replaced. The message quotes only from `written`, the original arguments, because a
 /// variable may hold a secret.
-pub(in crate::crontab) fn likely_refusal(
+pub(in crate::crontab) fn likely_usage_error(
     written: &[ShellToken],
     expanded: &[ShellToken],
 ) -> Option<String> {
-    let error = likely_error(expanded)?;
+    let error = likely_clap_error(expanded)?;
     let text = in_one_line(&error);
-    if likely_error(written).is_some_and(|it| in_one_line(&it) == text) {
+    if likely_clap_error(written).is_some_and(|written_error| in_one_line(&written_error) == text) {
         return Some(text);
     }
 
@@ -62,15 +63,15 @@ pub(in crate::crontab) fn likely_refusal(
 }
 
 /// Returns the usage error that dblock gives if each substitution expands to one valid word.
-fn likely_error(arguments: &[ShellToken]) -> Option<clap::Error> {
+fn likely_clap_error(arguments: &[ShellToken]) -> Option<clap::Error> {
     if !has_substitution_in_options(arguments) {
-        return first_error(arguments);
+        return literal_clap_error(arguments);
     }
 
     let line = UnexpandedLine::parse(command_line(arguments))?;
-    match line.error_beside(may_have_substitution) {
+    match line.error_ignoring_values(may_have_substitution) {
         Some(error) if is_about_written_words(&error) => Some(error),
-        _ => line.stray_word()?.mistake(),
+        _ => line.stray_word()?.usage_error(),
     }
 }
 
@@ -93,7 +94,7 @@ pub(in crate::crontab) fn likely_mistakes(
     let mut advice = line.advice_on_months();
     if let Some(text) = line.stray_word().and_then(|word| word.advice()) {
         advice.push(text);
-    } else if name_before_separator(arguments, line.job()).is_some_and(is_missing_program) {
+    } else if name_before_separator(arguments, line.job_words()).is_some_and(is_missing_program) {
         advice.push(MISSING_PROGRAM.to_owned());
     }
     advice
@@ -115,7 +116,7 @@ fn command_line(arguments: &[ShellToken]) -> Vec<&str> {
 }
 
 /// Returns the usage error that dblock gives if the shell replaces nothing.
-fn first_error(arguments: &[ShellToken]) -> Option<clap::Error> {
+fn literal_clap_error(arguments: &[ShellToken]) -> Option<clap::Error> {
     let line = command_line(arguments);
     let command = cli::command_for(line.get(1).copied().unwrap_or_default());
     let matches = match command.try_get_matches_from(&line) {

@@ -58,7 +58,7 @@ impl<'a> Variables<'a> {
     }
 
     pub(in crate::crontab) fn get(&self, name: &str) -> Option<&'a str> {
-        self.in_force(self.assignments.by_name.get(name)?)
+        self.value_in_force(self.assignments.by_name.get(name)?)
     }
 
     /// Returns each line of the whole crontab that sets a variable, and its value there.
@@ -75,17 +75,17 @@ impl<'a> Variables<'a> {
             .by_name
             .range(prefix..)
             .take_while(|(name, _)| name.starts_with(prefix))
-            .filter_map(|(name, values)| Some((*name, self.in_force(values)?)))
+            .filter_map(|(name, values)| Some((*name, self.value_in_force(values)?)))
             .collect()
     }
 
     /// Returns a number that is equal for lines with equal variables, other than those for mail.
     /// It is valid only within this process.
     pub(in crate::crontab) fn digest(&self) -> u64 {
-        self.in_force(&self.assignments.digests).unwrap_or(0)
+        self.value_in_force(&self.assignments.digests).unwrap_or(0)
     }
 
-    fn in_force<T: Copy>(&self, by_line: &[(usize, T)]) -> Option<T> {
+    fn value_in_force<T: Copy>(&self, by_line: &[(usize, T)]) -> Option<T> {
         let above = by_line.partition_point(|(line, _)| *line < self.line);
         by_line[..above].last().map(|(_, value)| *value)
     }

@@ -190,7 +190,7 @@ fn under_busybox_every_has_no_zone_and_the_key_stays() {
     assert_eq!(again.text, for_busybox);
 
     let table = Table::read(&for_busybox, Some(Format::Busybox), &FakeHost).expect(text);
-    let declared = expected(&table).expect(text).remove(0);
+    let declared = expected_jobs(&table).expect(text).remove(0);
     assert!(
         matches!(declared.every, crate::schedule::Every::Calendar(times) if !times.has_named_zone())
     );

@@ -174,7 +174,7 @@ fn line_to_write_instead_is_correct_and_outlasts_a_release() {
     assert_eq!(line, instead("20270206080000"));
     assert!(line.contains("--success-exit 1"), "{line}");
     let table = Table::read(&line, None, &FakeHost).expect(&line);
-    assert_eq!(check(&table, &FakeHost), []);
+    assert_eq!(find_mistakes(&table, &FakeHost), []);
     assert_eq!(undo(&table).expect(&line).text, line);
 }
 
@@ -292,7 +292,11 @@ fn a_skip_takes_no_lock_off_the_next_job_once_a_program_has_removed_its_entry() 
 
         let table = Table::read(&removed, None, &FakeHost).expect(&removed);
         assert_eq!(review(&table, &FakeHost), [], "{removed}");
-        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        let notes = Vec::from_iter(
+            collect_advice(&table, &FakeHost)
+                .into_iter()
+                .map(|it| it.note),
+        );
         assert_one_note(&notes, "removed", &removed);
     }
 }
@@ -328,7 +332,11 @@ fn a_job_that_stays_without_a_lock_by_the_skip_of_a_removed_entry_is_pointed_out
     let text = installed(entry, None).replace(entry, "0 6 * * * /opt/invoices.sh\n");
 
     let table = Table::read(&text, None, &FakeHost).expect(&text);
-    let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+    let notes = Vec::from_iter(
+        collect_advice(&table, &FakeHost)
+            .into_iter()
+            .map(|it| it.note),
+    );
     assert_one_note(&notes, "every host", &text);
 }
 
@@ -360,10 +368,14 @@ fn the_archiver_of_matomo_gets_advice_until_it_has_exec() {
 
     for (text, words) in [(converted, "'exec' before"), (with_exec, "")] {
         let table = Table::read(&text, None, &FakeHost).expect(&text);
-        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        let notes = Vec::from_iter(
+            collect_advice(&table, &FakeHost)
+                .into_iter()
+                .map(|it| it.note),
+        );
         assert_one_note(&notes, words, &text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
         assert_eq!(review(&table, &FakeHost), [], "{text}");
-        assert_eq!(expected(&table).expect(&text).len(), 1, "{text}");
+        assert_eq!(expected_jobs(&table).expect(&text).len(), 1, "{text}");
     }
 }

@@ -4,7 +4,7 @@ mod install;
 mod proportion;
 mod review;
 
-use super::write::convert::Edit;
+use super::write::convert::EditedCrontab;
 use super::*;
 use crate::cli::CrontabFormat as Format;
 
@@ -34,7 +34,7 @@ impl NameLookup for FakeHost {
         ["root", "deploy", "mail"].contains(&name)
     }
 
-    fn finds(&self, program: &str, path: &str) -> bool {
+    fn finds_program(&self, program: &str, path: &str) -> bool {
         let is_in_path = path.split(':').any(|directory| directory == "/usr/bin");
         program == "/opt/dblock"
             || (["dblock", "mail", "rm", "true"].contains(&program) && is_in_path)
@@ -78,7 +78,7 @@ impl CronHost for FakeHost {
         false
     }
 
-    fn store(&self, launch: &Launch<'_>) -> StoreSetting {
+    fn store_setting(&self, launch: &Launch<'_>) -> StoreSetting {
         let hidden: &[&str] = if launch.store.local {
             &[]
         } else {
@@ -107,7 +107,7 @@ pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     keep_output_lines: &[],
 };
 
-pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, LineNote> {
+pub(super) fn converted(text: &str, format: Option<Format>) -> Result<EditedCrontab, LineNote> {
     convert(&Table::read(text, format, &FakeHost)?, &OPTIONS, &FakeHost)
 }
 
@@ -139,11 +139,11 @@ fn round_trip(text: &str, format: Option<Format>) -> String {
     assert_eq!(converted(&once, format).expect(text).text, once);
     let table = Table::read(&once, format, &FakeHost).expect(text);
     assert_eq!(undo(&table).expect(text).text, text);
-    let before = check(
+    let before = find_mistakes(
         &Table::read(text, format, &FakeHost).expect(text),
         &FakeHost,
     );
-    let after = check(&table, &FakeHost);
+    let after = find_mistakes(&table, &FakeHost);
     assert!(
         after.iter().all(|note| before.contains(note)),
         "{once}{after:?}"
@@ -364,7 +364,7 @@ fn check_finds_each_kind_of_mistake() {
         0 2 * * * RUN x\n@reboot RUN x               =>
         0 1 * * * dblock run -k k a\n0 2 * * * dblock run -k k b =>"#;
     for (text, words) in cases(table) {
-        let problems = check(
+        let problems = find_mistakes(
             &Table::read(&text, None, &FakeHost).expect(&text),
             &FakeHost,
         );

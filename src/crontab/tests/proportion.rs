@@ -1,7 +1,7 @@
 //! Long commands take time in proportion to their length.
 
 use super::{FakeHost, OPTIONS, converted};
-use crate::crontab::{Table, advice, changed_lines, check, propose, review};
+use crate::crontab::{Table, changed_lines, collect_advice, find_mistakes, propose, review};
 use crate::fuzz::proportion::assert_for_all_shapes;
 
 #[test]
@@ -16,8 +16,8 @@ fn a_crontab_takes_time_in_proportion_to_its_commands() {
         let edit = converted(&text, None).unwrap_or_default();
         let new = Table::read(&edit.text, None, &FakeHost).expect("its own output");
         changed_lines(&table, &new);
-        check(&new, &FakeHost);
+        find_mistakes(&new, &FakeHost);
         review(&new, &FakeHost);
-        advice(&new, &FakeHost);
+        collect_advice(&new, &FakeHost);
     });
 }

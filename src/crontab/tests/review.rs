@@ -44,7 +44,7 @@ fn review_mentions_each_kind_of_doubt() {
         let text = text.replace("OLD", "dblock run --every '0 2 * * *' --key k-5a19 --");
         let table = Table::read(&text, None, &FakeHost).expect(&text);
         assert_one_note(&review(&table, &FakeHost), words, &text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
     }
 }
 

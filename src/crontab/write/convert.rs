@@ -8,18 +8,18 @@ use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
-use crate::crontab::judge::doubts::doubts;
+use crate::crontab::judge::doubts::find_doubts;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::command;
 use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::{Locked, mentions_dblock};
-use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
+use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
+use crate::crontab::read::scheduled::{ScheduledLine, scheduled_lines_by_job, times_of};
 use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
-use crate::crontab::read::usage::refusal;
+use crate::crontab::read::usage::certain_usage_error;
 use crate::system::shell::{quote, quote_for_any_shell};
 
 /// The longest command that Debian's cron accepts, in bytes.
@@ -27,7 +27,7 @@ const COMMAND_MAX: usize = 998;
 
 /// A changed crontab.
 #[derive(Debug, Default)]
-pub(crate) struct Edit {
+pub(crate) struct EditedCrontab {
     pub text: String,
     /// What was done, and what deserves a look.
     pub notes: Vec<LineNote>,
@@ -46,12 +46,17 @@ struct Changes {
 }
 
 impl Changes {
-    fn note(&mut self, job: &JobLine<'_>, text: impl Into<String>) {
+    fn add_note(&mut self, job: &JobLine<'_>, text: impl Into<String>) {
         self.notes.push(job.note(text));
     }
 
     /// Gives a job another command. If that is a change, `summary` becomes a note about it.
-    fn set(&mut self, job: &JobLine<'_>, command: String, summary: &str) -> Result<(), LineNote> {
+    fn set_command(
+        &mut self,
+        job: &JobLine<'_>,
+        command: String,
+        summary: &str,
+    ) -> Result<(), LineNote> {
         let length = |command: &str| command.len() + job.tail.trim_end().len();
         if length(&command) > COMMAND_MAX && length(job.command) <= COMMAND_MAX {
             let why = "Debian's cron would refuse a command this long; move it into a script";
@@ -60,12 +65,12 @@ impl Changes {
 
         if command != job.command {
             self.commands.insert(job.line, command);
-            self.note(job, summary);
+            self.add_note(job, summary);
         }
         Ok(())
     }
 
-    fn apply(mut self, table: &Table<'_>) -> Edit {
+    fn apply(mut self, table: &Table<'_>) -> EditedCrontab {
         let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
         for job in &table.jobs {
             if let Some(command) = self.commands.get(&job.line) {
@@ -77,7 +82,7 @@ impl Changes {
         }
 
         self.notes.sort_by_key(|note| note.line);
-        Edit {
+        EditedCrontab {
             text: lines.concat(),
             notes: self.notes,
             new_keys: self.new_keys,
@@ -90,8 +95,8 @@ pub(crate) fn convert(
     table: &Table<'_>,
     options: &ConvertOptions<'_>,
     host: &dyn CronHost,
-) -> Result<Edit, LineNote> {
-    let wrapped = wrap(table, options, host)?;
+) -> Result<EditedCrontab, LineNote> {
+    let wrapped = wrap_jobs(table, options, host)?;
 
     // A second pass, because a new line may add another start time to a job that is already
     // converted.
@@ -100,7 +105,7 @@ pub(crate) fn convert(
     for (new, old) in wrapped_table.jobs.iter_mut().zip(&table.jobs) {
         new.is_directive_stray &= mentions_dblock(old);
     }
-    let aligned = align(&wrapped_table, options)?;
+    let aligned = align_options(&wrapped_table, options)?;
 
     // A line that the first pass has changed already has its note.
     let mut notes = aligned.notes;
@@ -109,7 +114,7 @@ pub(crate) fn convert(
     notes.extend(table.errors.iter().chain(&table.warnings).cloned());
     notes.sort_by_key(|note| note.line);
 
-    Ok(Edit {
+    Ok(EditedCrontab {
         text: aligned.text,
         notes,
         new_keys: wrapped.new_keys,
@@ -117,15 +122,15 @@ pub(crate) fn convert(
 }
 
 /// Puts each job under the lock that belongs there, and takes out those whose comment says so.
-fn wrap(
+fn wrap_jobs(
     table: &Table<'_>,
     options: &ConvertOptions<'_>,
     host: &dyn CronHost,
-) -> Result<Edit, LineNote> {
+) -> Result<EditedCrontab, LineNote> {
     let mut changes = Changes::default();
-    let mut keys = Keys::of(table);
+    let mut keys = Keys::from_table(table);
     for job in &table.jobs {
-        changes.notes.extend(job.warning_of_cut());
+        changes.notes.extend(job.percent_cut_warning());
 
         // The program that manages the line would overwrite a conversion, and no comment can be put
         // between its lines.
@@ -135,22 +140,22 @@ fn wrap(
         if job.is_skipped() && !keeps_lock {
             skip_job(job, options.mode, &mut changes)?;
         } else if mentions_dblock(job) {
-            if let Some(locked) = Locked::of(job) {
+            if let Some(locked) = LockedCommand::parse(job) {
                 add_notes_on_locked_job(job, &locked, &mut changes);
             }
         } else if is_left_to_its_writer {
-            changes.note(job, "left to each host");
+            changes.add_note(job, "left to each host");
         } else if let Some(times) = times_of(job)? {
             let wrapper = Wrapper::new(job, &times, options, host);
             wrap_job(&wrapper, &mut keys, &mut changes)?;
         } else {
-            changes.note(job, "left to each host, because it has no due times");
+            changes.add_note(job, "left to each host, because it has no due times");
         }
     }
     Ok(changes.apply(table))
 }
 
-fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &Locked<'_>, changes: &mut Changes) {
+fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &LockedCommand<'_>, changes: &mut Changes) {
     if let Some(warning) = locked.warning_of_unlocked_part(job) {
         changes.notes.push(warning);
     }
@@ -160,29 +165,29 @@ fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &Locked<'_>, changes: &mut
         && matches!(times_of(job), Ok(None));
     if is_never_due {
         let text = format!("its date never occurs{}", advice_to_retire(locked));
-        changes.note(job, text);
+        changes.add_note(job, text);
     }
 }
 
 /// Leaves a job with `# dblock: skip` to each host.
 fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), LineNote> {
-    if let Some(locked) = Locked::of(job)
+    if let Some(locked) = LockedCommand::parse(job)
         && loses_lock(job, &locked, mode)
     {
         let summary = format!("left to each host again{}", advice_to_retire(&locked));
-        changes.set(job, unwrapped(job, &locked), &summary)?;
+        changes.set_command(job, unwrapped_command(job, &locked), &summary)?;
     } else if job.is_directive_stray {
-        changes.note(
+        changes.add_note(
             job,
             "left to each host, by a comment that may be meant for a removed or commented-out entry",
         );
     } else {
-        changes.note(job, "left to each host");
+        changes.add_note(job, "left to each host");
     }
     Ok(())
 }
 
-fn loses_lock(job: &JobLine<'_>, locked: &Locked<'_>, mode: Mode) -> bool {
+fn loses_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode: Mode) -> bool {
     match mode {
         Mode::Filter => locked.yields_to_skip(job),
         Mode::Install { .. } => locked.yields_to_skip_in_install(job),
@@ -195,26 +200,28 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
     let JobKey { key, had_password } = wrapper.key(keys)?;
 
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
-    if is_undecided && !keys.is_chosen(&key) && is_certainly_host_local(job) {
+    if is_undecided && !keys.is_chosen_by_user(&key) && is_certainly_host_local(job) {
         let text = format!(
             "left to each host, because it only affects that host; to run it on one, put \
              '# dblock: --key {key}' above it"
         );
-        changes.note(job, text);
+        changes.add_note(job, text);
         return Ok(());
     }
 
-    changes.set(job, wrapper.command(&key), &format!("key {key}"))?;
+    changes.set_command(job, wrapper.command(&key), &format!("key {key}"))?;
 
     if let Some(note) = note_on_first_word(job, &wrapper.tokens[0], host) {
         changes.notes.push(note);
     }
     if had_password {
-        let warning = format!("warning: {}", remedies::OF_NEW_KEY);
+        let warning = format!("warning: {}", remedies::CHANGED_KEY_WARNING);
         changes.new_keys.push(job.note(warning));
     }
-    if is_undecided && let Some(warning) = remedies::warning(&doubts(job, host), wrapper) {
-        changes.note(job, format!("warning: {warning}"));
+    if is_undecided
+        && let Some(warning) = remedies::conversion_warning(&find_doubts(job, host), wrapper)
+    {
+        changes.add_note(job, format!("warning: {warning}"));
     }
     Ok(())
 }
@@ -237,7 +244,7 @@ fn note_on_first_word(
         && !name.contains(['/', '=', '$'])
         && !command::is_built_in(name)
         && second.text.starts_with(['/', '$']);
-    if !may_be_user || host.finds(name, job.path()) {
+    if !may_be_user || host.finds_program(name, job.path()) {
         return None;
     }
 
@@ -247,10 +254,13 @@ fn note_on_first_word(
 }
 
 /// Makes the options of each line agree with its fields and its comment.
-fn align(table: &Table<'_>, options: &ConvertOptions<'_>) -> Result<Edit, LineNote> {
+fn align_options(
+    table: &Table<'_>,
+    options: &ConvertOptions<'_>,
+) -> Result<EditedCrontab, LineNote> {
     let mut changes = Changes::default();
     let named = named_keys(table);
-    for lines in scheduled(table)? {
+    for lines in scheduled_lines_by_job(table)? {
         for line in &lines {
             align_line(line, &lines, &named, options, &mut changes)?;
         }
@@ -285,7 +295,7 @@ fn align_line(
         wanted.insert("every", format!("--every {}", quoted(every)));
     }
 
-    if let Some(grace) = times::grace(lines_of_job.iter().map(|line| &line.times))
+    if let Some(grace) = times::grace_value(lines_of_job.iter().map(|line| &line.times))
         && locked.option("grace").is_none()
         && is_converted
     {
@@ -299,15 +309,15 @@ fn align_line(
 
     let command = with_options(job, locked, wanted);
     if is_converted || command != job.command {
-        verify(job, &command)?;
+        verify_options(job, &command)?;
     }
-    changes.set(job, command, &summary)
+    changes.set_command(job, command, &summary)
 }
 
 /// Returns a job's command with some options replaced or added.
 fn with_options(
     job: &JobLine<'_>,
-    locked: &Locked<'_>,
+    locked: &LockedCommand<'_>,
     mut wanted: BTreeMap<&str, String>,
 ) -> String {
     let mut command = String::new();
@@ -328,8 +338,8 @@ fn with_options(
 }
 
 /// Fails if `dblock run` would refuse the options of a command.
-fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
-    let tokens = shell::tokens(command).unwrap_or_default();
+fn verify_options(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
+    let tokens = shell::tokenize(command).unwrap_or_default();
     // The arguments of dblock, up to and including the first word of the job.
     let start = position_of_dblock(&tokens).map_or(tokens.len(), |at| at + 1);
     let separator = tokens.iter().position(|token| token.text == "--");
@@ -341,24 +351,24 @@ fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
     if before_job.iter().any(|word| word.text.contains('$')) {
         return Ok(());
     }
-    match refusal(arguments) {
+    match certain_usage_error(arguments) {
         Some(why) => Err(job.note(why)),
         None => Ok(()),
     }
 }
 
 /// Returns the end of a note on a line that no longer starts its job under its key.
-fn advice_to_retire(locked: &Locked<'_>) -> String {
+fn advice_to_retire(locked: &LockedCommand<'_>) -> String {
     let key = quote_for_any_shell(locked.value("key").unwrap_or("KEY"));
     format!("; once no host runs it under its key: dblock retire {key}")
 }
 
-fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
+fn unwrapped_command(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> String {
     job.command[..locked.program.span.start].to_owned() + &command_without_dblock(job, locked)
 }
 
-fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
-    let mut command = command::original(job, locked.command);
+fn command_without_dblock(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> String {
+    let mut command = command::original_command(job, locked.command);
 
     // An `--on-success` ping has to keep working without dblock, so append it to the command. A
     // hook from a comment stays in the comment.
@@ -366,34 +376,34 @@ fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
         .directive
         .is_some_and(|text| text.contains("--on-success"));
     if !comment_has_hook && let Some(hook) = locked.value("on-success") {
-        let hook = job.escaped(&hook.replace("\\%", "%"));
-        command = command::one_after_the_other(&command, &hook);
+        let hook = job.escape_percent(&hook.replace("\\%", "%"));
+        command = command::join_with_and(&command, &hook);
     }
     command
 }
 
 /// Returns the crontab without what [`convert`] has added. The key of a job that has been edited since goes
 /// into a comment.
-pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
+pub(crate) fn undo(table: &Table<'_>) -> Result<EditedCrontab, LineNote> {
     let mut changes = Changes::default();
     let named = named_keys(table);
     let mut keys = Keys::default();
     for job in &table.jobs {
-        match Locked::of(job) {
+        match LockedCommand::parse(job) {
             Some(locked) if locked.is_converted(job, &named) => {
                 let key = locked.value("key").unwrap_or_default();
                 let mut summary = format!("runs on each host again; its key was {key}");
                 let command = command_without_dblock(job, &locked);
 
                 // With a new key, the job would run twice while another host still has the old one.
-                if !job.is_skipped() && !keys.would_give(key, job, &command) {
+                if !job.is_skipped() && !keys.would_regenerate(key, job, &command) {
                     let option = format!("--key {}", quote(key));
                     changes.comments.insert(job.line, option);
                     summary += ", and a comment saves it for a later conversion";
                 }
-                changes.set(job, unwrapped(job, &locked), &summary)?;
+                changes.set_command(job, unwrapped_command(job, &locked), &summary)?;
             }
-            Some(_) => changes.note(job, "left as it is, because it was written by hand"),
+            Some(_) => changes.add_note(job, "left as it is, because it was written by hand"),
             None => {}
         }
     }

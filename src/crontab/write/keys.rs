@@ -7,7 +7,7 @@ use crc32fast::Hasher;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{named_key, named_keys};
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::naming;
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::table::Table;
@@ -35,11 +35,11 @@ pub(in crate::crontab) struct JobKey {
 }
 
 impl Keys {
-    pub(in crate::crontab) fn of(table: &Table<'_>) -> Self {
+    pub(in crate::crontab) fn from_table(table: &Table<'_>) -> Self {
         let mut keys = Self::default();
         let named = named_keys(table);
         for job in &table.jobs {
-            if let Some(locked) = Locked::of(job)
+            if let Some(locked) = LockedCommand::parse(job)
                 && locked.is_converted(job, &named)
                 && let Some(key) = locked.value("key")
             {
@@ -72,10 +72,10 @@ impl Keys {
             });
         }
 
-        let identity = identity(job, job.command, tokens);
-        let (bare_name, former) = naming::names_of(tokens, has_password);
+        let identity = checksum_input(job, job.command, tokens);
+        let (bare_name, former) = naming::current_and_legacy_name(tokens, has_password);
         let name = format!("{prefix}{bare_name}");
-        let checksum = self.free_checksum(&name, identity).ok_or_else(|| {
+        let checksum = self.find_free_checksum(&name, identity).ok_or_else(|| {
             job.note(format!(
                 "too many jobs are called {name}; name a key in a comment"
             ))
@@ -88,7 +88,7 @@ impl Keys {
                 had_password: false,
             },
             None => JobKey {
-                key: naming::key(&name, checksum),
+                key: naming::generated_key(&name, checksum),
                 had_password: former.is_some(),
             },
         };
@@ -104,16 +104,22 @@ impl Keys {
     /// Returns whether a conversion, with the same prefix as before, would give a job this key
     /// again once it has its `original` command. Start with an empty `Keys`, and call this for each
     /// converted job in order.
-    pub(super) fn would_give(&mut self, key: &str, job: &JobLine<'_>, original: &str) -> bool {
+    pub(super) fn would_regenerate(
+        &mut self,
+        key: &str,
+        job: &JobLine<'_>,
+        original: &str,
+    ) -> bool {
         let fingerprint = fingerprint(job, original);
-        let tokens = shell::tokens(original).unwrap_or_default();
+        let tokens = shell::tokenize(original).unwrap_or_default();
         let is_same = match self.by_job.get(&fingerprint) {
             Some(known) => known == key,
             None => {
                 let name = naming::without_checksum(key);
-                let checksum = self.free_checksum(name, identity(job, original, &tokens));
+                let checksum =
+                    self.find_free_checksum(name, checksum_input(job, original, &tokens));
                 ends_with_name_of(name, &tokens)
-                    && checksum.is_some_and(|checksum| naming::key(name, checksum) == key)
+                    && checksum.is_some_and(|checksum| naming::generated_key(name, checksum) == key)
             }
         };
 
@@ -123,11 +129,11 @@ impl Keys {
     }
 
     /// Returns whether the user has put another line with this key under the lock.
-    pub(super) fn is_chosen(&self, key: &str) -> bool {
+    pub(super) fn is_chosen_by_user(&self, key: &str) -> bool {
         self.chosen.contains(key)
     }
 
-    fn free_checksum(&mut self, name: &str, identity: String) -> Option<u32> {
+    fn find_free_checksum(&mut self, name: &str, identity: String) -> Option<u32> {
         let hasher = self
             .searches
             .entry(identity)
@@ -139,7 +145,7 @@ impl Keys {
 
         for _ in 0..TRIES {
             let checksum = hasher.clone().finalize();
-            if !self.taken.contains(&naming::key(name, checksum)) {
+            if !self.taken.contains(&naming::generated_key(name, checksum)) {
                 return Some(checksum);
             }
             // The same command with other variables, or a collision.
@@ -153,8 +159,8 @@ impl Keys {
 /// command with these `tokens`.
 fn ends_with_name_of(name: &str, tokens: &[ShellToken]) -> bool {
     // A query is part of the name unless it has a password.
-    let (without_query, former) = naming::names_of(tokens, |_| true);
-    let (with_query, _) = naming::names_of(tokens, |_| false);
+    let (without_query, former) = naming::current_and_legacy_name(tokens, |_| true);
+    let (with_query, _) = naming::current_and_legacy_name(tokens, |_| false);
 
     name.ends_with(&without_query)
         || name.ends_with(&with_query)
@@ -163,7 +169,7 @@ fn ends_with_name_of(name: &str, tokens: &[ShellToken]) -> bool {
 
 /// Returns the text whose checksum is part of a key, so no version may change it. The `tokens` are
 /// those of `command`.
-fn identity(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
+fn checksum_input(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
     let words = Vec::from_iter(tokens.iter().map(|token| &command[token.span.clone()]));
     [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
 }

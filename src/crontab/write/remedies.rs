@@ -36,7 +36,7 @@ pub(in crate::crontab) fn placement(doubt: Doubt) -> Placement {
 }
 
 /// Returns the options that a job with these doubts needs under the lock, each after a space.
-pub(in crate::crontab) fn options(doubts: &[Doubt]) -> String {
+pub(in crate::crontab) fn required_options(doubts: &[Doubt]) -> String {
     doubts
         .iter()
         .filter_map(|doubt| match doubt {
@@ -66,7 +66,10 @@ pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
 }
 
 /// Returns the line to write in place of a job's, if its gravest doubt calls for one.
-pub(in crate::crontab) fn line_instead(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
+pub(in crate::crontab) fn replacement_line(
+    doubts: &[Doubt],
+    wrapper: &Wrapper<'_>,
+) -> Option<String> {
     let needs_line = matches!(
         doubts.first()?,
         Doubt::Dispatcher | Doubt::WrittenBy(_) | Doubt::DatedRelease
@@ -76,20 +79,20 @@ pub(in crate::crontab) fn line_instead(doubts: &[Doubt], wrapper: &Wrapper<'_>) 
     }
 
     let in_background = doubts.contains(&Doubt::Dispatcher);
-    Some(wrapper.line_by_hand(&options(doubts), in_background))
+    Some(wrapper.handwritten_line(&required_options(doubts), in_background))
 }
 
 /// Returns the filter's warning about a job that it has converted in spite of these doubts.
-pub(super) fn warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
+pub(super) fn conversion_warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
     let gravest = *doubts.first()?;
-    Some(match line_instead(doubts, wrapper) {
+    Some(match replacement_line(doubts, wrapper) {
         Some(line) if gravest == Doubt::Dispatcher => {
             format!(
                 "{gravest}; if dblock need not see its failures, on every host write instead: {line}"
             )
         }
         Some(line) => format!("{gravest}; write instead: {line}"),
-        None => format!("{gravest}; {}", of_converted(gravest)),
+        None => format!("{gravest}; {}", remedy_for_converted_job(gravest)),
     })
 }
 
@@ -102,7 +105,7 @@ pub(in crate::crontab) fn may_need_no_lock(doubt: Doubt) -> bool {
 }
 
 /// Returns what to do about a doubt once the job is under the lock.
-pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
+pub(in crate::crontab) fn remedy_for_converted_job(doubt: Doubt) -> String {
     match doubt {
         Doubt::EndsIn(_) => {
             format!(
@@ -129,6 +132,6 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
 }
 
 /// The warning for a job whose key has changed. It cannot name the old key, which is the secret.
-pub(in crate::crontab) const OF_NEW_KEY: &str = "an older dblock, such as 0.2.1, gave this job another key, which shows its password; if \
+pub(in crate::crontab) const CHANGED_KEY_WARNING: &str = "an older dblock, such as 0.2.1, gave this job another key, which shows its password; if \
      'dblock status' lists that key, the job also runs on each host that still has it; once none \
      has: dblock retire KEY";

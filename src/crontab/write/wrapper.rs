@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::keys::{JobKey, Keys};
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::host::{CronHost, StoreSetting, need_of_shell, withheld_password};
+use crate::crontab::host::{CronHost, StoreSetting, shell_requirement, withheld_password};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::{self, random_delay};
 use crate::crontab::read::job_line::JobLine;
@@ -89,27 +89,31 @@ impl<'a> Wrapper<'a> {
     /// Returns the job's new command.
     pub(in crate::crontab) fn command(&self, key: &str) -> String {
         let delay = &self.job.command[..self.tokens[0].span.start];
-        format!("{delay}{} -- {}", self.start(key), self.locked_part())
+        format!(
+            "{delay}{} -- {}",
+            self.dblock_prefix(key),
+            self.locked_part()
+        )
     }
 
-    /// Returns the key of [`Self::line_by_hand`].
+    /// Returns the key of [`Self::handwritten_line`].
     pub(in crate::crontab) fn fixed_key(&self) -> String {
-        let (name, _) = naming::names_of(self.tokens, self.options.has_password);
+        let (name, _) = naming::current_and_legacy_name(self.tokens, self.options.has_password);
         naming::fixed_key(&format!("{}{name}", self.options.prefix), self.job.command)
     }
 
     /// Returns the line that a person would write for the job: with a fixed key and more options,
     /// and perhaps with the job in the background.
-    pub(super) fn line_by_hand(&self, more_options: &str, in_background: bool) -> String {
+    pub(super) fn handwritten_line(&self, more_options: &str, in_background: bool) -> String {
         let job = self.job;
-        let start = self.start(&self.fixed_key());
+        let start = self.dblock_prefix(&self.fixed_key());
 
         // A random delay goes under the lock here, so that the line needs no --grace.
         let command = if in_background {
             let script = command::in_background(job);
             format!("{} -c {}", quote(job.shell()), quoted(&script))
         } else if self.tokens.len() < job.tokens.len() {
-            command::through_shell(job, &job.tokens)
+            command::wrap_in_shell(job, &job.tokens)
         } else {
             self.locked_part()
         };
@@ -123,29 +127,29 @@ impl<'a> Wrapper<'a> {
     /// Returns what follows the `--`.
     fn locked_part(&self) -> String {
         let Self { job, tokens, .. } = *self;
-        if command::is_plain(job, tokens) && !self.needs_shell() {
+        if command::can_run_without_shell(job, tokens) && !self.needs_shell() {
             job.command[tokens[0].span.start..].to_owned()
         } else {
-            command::through_shell(job, tokens)
+            command::wrap_in_shell(job, tokens)
         }
     }
 
     fn needs_shell(&self) -> bool {
-        let need = need_of_shell(self.job, &self.tokens[0].text, self.host);
+        let need = shell_requirement(self.job, &self.tokens[0].text, self.host);
         // Hosts with different commands for one key report a mismatch, so the filter changes its
         // output only for a job that is known to go wrong.
         need.is_some_and(|need| need.is_certain || self.options.mode != Mode::Filter)
     }
 
     /// Returns dblock and its options.
-    fn start(&self, key: &str) -> String {
+    fn dblock_prefix(&self, key: &str) -> String {
         let job = self.job;
-        let program = if self.host.finds("dblock", job.path()) {
+        let program = if self.host.finds_program("dblock", job.path()) {
             quote("dblock")
         } else {
             quote(self.options.program)
         };
-        let every = quoted(&times::every(job, [self.times]));
+        let every = quoted(&times::every_value(job, [self.times]));
         let store = self.store_options();
         let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
 
@@ -158,13 +162,13 @@ impl<'a> Wrapper<'a> {
         if self.options.keep_output_lines.contains(&job.line) {
             start += " --keep-output";
         }
-        if let Some(launch) = self.launch(&store)
+        if let Some(launch) = self.planned_launch(&store)
             && withheld_password(&launch, self.host).is_some()
         {
             start += " --pass-credentials";
         }
 
-        job.escaped(&start)
+        job.escape_percent(&start)
     }
 
     /// Returns the options that select the store. BusyBox's crond does not pass `DBLOCK_URL` and
@@ -196,11 +200,11 @@ impl<'a> Wrapper<'a> {
     }
 
     fn store_setting(&self, store_options: &str) -> Option<StoreSetting> {
-        let launch = self.launch(store_options)?;
-        Some(self.host.store(&launch))
+        let launch = self.planned_launch(store_options)?;
+        Some(self.host.store_setting(&launch))
     }
 
-    fn launch(&self, store_options: &str) -> Option<Launch<'a>> {
-        Launch::planned(self.job, &shell::tokens(store_options)?)
+    fn planned_launch(&self, store_options: &str) -> Option<Launch<'a>> {
+        Launch::from_store_options(self.job, &shell::tokenize(store_options)?)
     }
 }

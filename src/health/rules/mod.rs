@@ -8,22 +8,22 @@ use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::{Facts, remaining_time_limit};
 use super::kind::DiagnosisKind;
 use super::mismatch;
-use super::past::RUNS;
+use super::past::RUNS_JUDGED;
 use super::service;
 use super::suggestions::{self, Rerun};
 use crate::lock::{Ending, Entry, Holder, Kind, State};
 use crate::masking::without_passwords;
-use crate::output::sentences::{at_host, missed_times, note, obstacle};
-use crate::output::text::{plain, rough};
+use crate::output::sentences::{describe_obstacle, format_missed_times, note_suffix, user_at_host};
+use crate::output::text::{format_duration, sanitize};
 use crate::records::journal::Missed;
-use crate::schedule::{Mismatch, ScheduleState, is_usual};
+use crate::schedule::{Mismatch, ScheduleState, is_usual_duration};
 use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 use crate::system::signals;
 
 /// How long past trouble is listed: missed due times, and the failures of a job without a
 /// schedule, which may no longer be wanted.
-pub(crate) const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
+pub(crate) const PAST_TROUBLE_RETENTION: Duration = Duration::from_secs(7 * 86_400);
 
 /// An expired lease does not prove that the host died. If the store was unavailable, the host is fine
 /// and has stopped the job.
@@ -31,18 +31,18 @@ const FELL_SILENT: &str = "which then died or could not reach the store";
 
 /// The first rule that applies gives the diagnosis, so current obstacles come before past failures.
 const RULES: &[fn(Facts<'_>) -> Option<Diagnosis>] = &[
-    silent_holder,
-    deadlocked,
-    stuck,
-    blocked,
-    expired,
-    stopped_with_mismatch,
-    confirmed_mismatch,
-    not_tried,
-    failing,
-    late,
-    missed,
-    occasional_mismatch,
+    diagnose_silent_holder,
+    diagnose_deadlock,
+    diagnose_stuck,
+    diagnose_blocked,
+    diagnose_expired,
+    diagnose_stopped_with_mismatch,
+    diagnose_confirmed_mismatch,
+    diagnose_not_tried,
+    diagnose_failing,
+    diagnose_late,
+    diagnose_missed,
+    diagnose_occasional_mismatch,
 ];
 
 /// Diagnoses a key. Returns `None` if it is healthy, which an overdue job never is.
@@ -71,55 +71,62 @@ fn with_note(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
     let who = lease.map(|row| &row.claimant).or(facts.last_runner());
     match who.and_then(|who| who.note.as_deref()) {
         Some(note) => {
-            let note = NextStep::Sentence(plain(note));
-            diagnosis.and(FollowUp::new("run note", "the run's note", note))
+            let note = NextStep::Sentence(sanitize(note));
+            diagnosis.with_follow_up(FollowUp::new("run note", "the run's note", note))
         }
         None => diagnosis,
     }
 }
 
 /// A run still holds its lease, but has stopped renewing it.
-fn silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
     let row = facts
         .oldest_row(|row| row.state == State::Held && row.kind == Kind::Run && !row.is_running())?;
 
-    let who = at_host(&row.claimant);
-    let headline = format!("no renewal from {who} for {}", rough(row.silent()));
-    let left = rough(row.remaining);
+    let who = user_at_host(&row.claimant);
+    let headline = format!(
+        "no renewal from {who} for {}",
+        format_duration(row.time_since_renewal())
+    );
+    let left = format_duration(row.remaining);
     let step = format!("wait: the lease expires in {left} unless it is renewed");
     Some(Diagnosis::new(DiagnosisKind::Late, &headline, &step))
 }
 
-fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_deadlock(facts: Facts<'_>) -> Option<Diagnosis> {
     let Deadlock { holder, awaits } = facts.deadlock?;
     let headline = format!(
         "deadlock with \"{awaits}\": the job of {} waits for that key",
-        at_host(&holder.claimant)
+        user_at_host(&holder.claimant)
     );
 
-    let release = suggestions::force_release(facts, holder);
+    let release = suggestions::force_release_remedy(facts, holder);
     let effect = format!("{}; freeing one key ends the deadlock", release.effect);
     Some(
-        Diagnosis::of_command(DiagnosisKind::Stuck, &headline, &release.command)
+        Diagnosis::with_command_step(DiagnosisKind::Stuck, &headline, &release.command)
             .with_effect(&effect),
     )
 }
 
 /// A run takes much longer than any recent success. A job may be slow on one day of the week.
-fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_stuck(facts: Facts<'_>) -> Option<Diagnosis> {
     let row = facts.stuck_run()?;
 
     let who = &row.claimant;
-    let mut headline = format!("held for {} by {}", rough(row.held), at_host(who));
-    if let Some(usual) = facts.usual() {
-        headline += &format!(", usually {}", rough(usual));
+    let mut headline = format!(
+        "held for {} by {}",
+        format_duration(row.held),
+        user_at_host(who)
+    );
+    if let Some(usual) = facts.usual_duration() {
+        headline += &format!(", usually {}", format_duration(usual));
     }
     let step = format!(
         "check its progress in its log, or with 'pstree -ap {}' on {}",
         who.pid, who.host
     );
 
-    let release = suggestions::force_release(facts, row);
+    let release = suggestions::force_release_remedy(facts, row);
     let stop = FollowUp::new("if hung", "if it hangs", NextStep::Command(release.command));
 
     let limits = match facts.schedule {
@@ -133,44 +140,55 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
             .schedule
             .is_some_and(|state| state.job.is_within_grace(row));
     let diagnosis = Diagnosis::new(DiagnosisKind::Stuck, &headline, &step)
-        .and(stop.with_effect(&release.effect))
-        .and(FollowUp::new("if slow", "if it is only slow", allow));
+        .with_follow_up(stop.with_effect(&release.effect))
+        .with_follow_up(FollowUp::new("if slow", "if it is only slow", allow));
     Some(diagnosis.warning_if(has_time_left && !facts.is_overdue()))
 }
 
 /// A job is overdue while a person blocks or holds its key.
-fn blocked(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_blocked(facts: Facts<'_>) -> Option<Diagnosis> {
     let is_acquired = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
     let row = facts.oldest_row(|row| row.state == State::Blocked || is_acquired(row))?;
-    let late = rough(facts.schedule?.job.late()?);
+    let late = format_duration(facts.schedule?.job.overdue_by()?);
 
     let (how, command) = if row.state == State::Blocked {
-        ("blocked", facts.suggester.on_key("unblock", facts.key))
+        (
+            "blocked",
+            facts.suggester.command_for_key("unblock", facts.key),
+        )
     } else {
-        let release = suggestions::force_release(facts, row);
+        let release = suggestions::force_release_remedy(facts, row);
         ("held with 'dblock acquire'", release.command)
     };
 
-    let held = rough(row.held);
-    let note = note(&row.claimant);
+    let held = format_duration(row.held);
+    let note = note_suffix(&row.claimant);
     let headline = format!("overdue for {late}, {how} for {held}{note}");
-    let step = format!("ask {} whether the job may run", at_host(&row.claimant));
-    Some(Diagnosis::new(DiagnosisKind::Blocked, &headline, &step).followed_by("if so", command))
+    let step = format!(
+        "ask {} whether the job may run",
+        user_at_host(&row.claimant)
+    );
+    Some(
+        Diagnosis::new(DiagnosisKind::Blocked, &headline, &step)
+            .with_card_command("if so", command),
+    )
 }
 
 /// A lease has expired, and its row is still there.
-fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_expired(facts: Facts<'_>) -> Option<Diagnosis> {
     let row = facts.oldest_row(|row| row.state == State::Expired)?;
-    let who = at_host(&row.claimant);
-    let ago = rough(row.held);
+    let who = user_at_host(&row.claimant);
+    let ago = format_duration(row.held);
 
     if row.kind != Kind::Run {
         let headline = format!("taken with 'dblock acquire' {ago} ago, and never released");
         let step = format!("ask {who} whether the work was finished");
         // The key of a cancelled pipeline may never be used again, and nothing else would end this.
-        let resolve = NextStep::Command(suggestions::resolve(facts));
+        let resolve = NextStep::Command(suggestions::resolve_command(facts));
         let dismiss = FollowUp::new("dismiss", "if it was, or was cancelled", resolve);
-        return Some(Diagnosis::new(DiagnosisKind::HostDied, &headline, &step).and(dismiss));
+        return Some(
+            Diagnosis::new(DiagnosisKind::HostDied, &headline, &step).with_follow_up(dismiss),
+        );
     }
 
     let headline = format!("started {ago} ago by {who}, {FELL_SILENT}");
@@ -180,22 +198,22 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// A job with a mismatch has stopped running. The mismatch may be the cause, but it is only a warning
 /// and must not hide that the job has stopped.
-fn stopped_with_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_stopped_with_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     if !facts.has_stopped_with_mismatch() {
         return None;
     }
 
-    let mismatch = confirmed_mismatch(facts)?;
-    let mut diagnosis = not_tried(facts).or_else(|| late(facts))?;
+    let mismatch = diagnose_confirmed_mismatch(facts)?;
+    let mut diagnosis = diagnose_not_tried(facts).or_else(|| diagnose_late(facts))?;
     diagnosis.headline = format!(
         "it has stopped: {}; it also has a MISMATCH: {}",
         diagnosis.headline, mismatch.headline
     );
-    Some(diagnosis.and(FollowUp::new("also", "also", mismatch.step)))
+    Some(diagnosis.with_follow_up(FollowUp::new("also", "also", mismatch.step)))
 }
 
 /// A mismatch is current or has recurred. A failed run takes priority over it.
-fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     if schedule.job.failed_at().is_some() {
         return None;
@@ -204,24 +222,25 @@ fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
 }
 
 /// A mismatch has happened only once, or not at the last due times.
-fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     let mismatch = facts.schedule?.advice().occasional_mismatch()?;
     Some(describe_mismatch(&mismatch, facts))
 }
 
 fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
-    let (headline, step) = mismatch::describe(mismatch, facts.old_host(), facts.now);
+    let (headline, step) =
+        mismatch::describe(mismatch, facts.host_without_grace_support(), facts.now);
     Diagnosis::new(DiagnosisKind::Mismatch, &headline, &step)
 }
 
 /// A job is overdue, and no host has asked for its key since it was last due.
-fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     if !schedule.job.is_overdue() {
         return None;
     }
 
-    let is_in_use = facts.obstacle().is_some() || !facts.waiters.is_empty();
+    let is_in_use = facts.blocking_row().is_some() || !facts.waiters.is_empty();
     if is_in_use {
         return None;
     }
@@ -233,7 +252,7 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 
     // A start that does not reach the store leaves no trace.
-    let since = facts.time(tried_at.unwrap_or(schedule.job.since()));
+    let since = facts.format_time(tried_at.unwrap_or(schedule.job.done_or_created_at()));
     let headline =
         format!("no host has tried to run it since {since}, or none has reached the store");
     let step = match last_host(facts, schedule) {
@@ -244,34 +263,45 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
 
     if schedule.advice().was_started_late() {
         let advice = "if it always starts late, add --grace".to_owned();
-        diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(advice, facts.old_host()));
+        diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(
+            advice,
+            facts.host_without_grace_support(),
+        ));
     }
-    if let Some(run) = suggestions::run_untried_job(facts) {
-        diagnosis = diagnosis.and(run);
+    if let Some(run) = suggestions::untried_job_follow_up(facts) {
+        diagnosis = diagnosis.with_follow_up(run);
     }
 
-    let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
+    let retire = NextStep::Command(facts.suggester.command_for_key("retire", facts.key));
     let declare = facts.suggester.command("crontab --declare");
     let of_a_user = NextStep::Command(format!("crontab -l | {declare}"));
     let of_a_file = NextStep::Command(format!("{declare} /etc/cron.d/FILE"));
     let moved = FollowUp::new("if moved", "if its time was edited", of_a_user);
     let moved_in_file = FollowUp::new("or", "or, for a file", of_a_file);
     let gone = FollowUp::new("if gone", "if it was renamed or removed", retire);
-    Some(diagnosis.and(moved).and(moved_in_file).and(gone))
+    Some(
+        diagnosis
+            .with_follow_up(moved)
+            .with_follow_up(moved_in_file)
+            .with_follow_up(gone),
+    )
 }
 
 /// Returns when a host last tried to run the job without success: it started, failed, or found
 /// the key busy.
 fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime> {
     let job = &schedule.job;
-    let has_never_succeeded = !job.records.was_ever_settled();
+    let has_never_succeeded = !job.records.has_success_or_resolution();
 
     let started_at = schedule
         .advice()
         .last_start()
         .map(|(_host, at)| at)
-        .filter(|at| *at > job.since() || has_never_succeeded);
-    let refused_at = facts.past.refused_at.filter(|at| *at > job.since());
+        .filter(|at| *at > job.done_or_created_at() || has_never_succeeded);
+    let refused_at = facts
+        .past
+        .refused_at
+        .filter(|at| *at > job.done_or_created_at());
     let failed_at = job.failed_at().max(facts.recorded_failure());
     failed_at.max(refused_at).max(started_at)
 }
@@ -279,15 +309,19 @@ fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime>
 /// Returns the host that ran the job last, with or without success.
 fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a str> {
     let in_history = facts.last_runner().map(|who| &*who.host);
-    let of_failure = schedule.job.records.last_failure().and_then(|it| it.host);
+    let of_failure = schedule
+        .job
+        .records
+        .last_failure()
+        .and_then(|failure| failure.host);
     in_history.or(of_failure).or(schedule.job.last_host())
 }
 
 /// The last run has failed. The history has the details, but not every host writes one.
-fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_failing(facts: Facts<'_>) -> Option<Diagnosis> {
     let mut diagnosis = match (facts.recorded_failure(), &facts.past.last) {
-        (Some(failed_at), Some(run)) => failing_by_history(facts, run, failed_at)?,
-        _ => failing_by_schedule(facts)?,
+        (Some(failed_at), Some(run)) => diagnose_failing_by_history(facts, run, failed_at)?,
+        _ => diagnose_failing_by_schedule(facts)?,
     };
 
     if let Some(schedule) = facts.schedule
@@ -295,32 +329,36 @@ fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
     {
         diagnosis.headline += &format!(
             "; {} is preferred, so it gets the next run too",
-            plain(host)
+            sanitize(host)
         );
         let task = NextStep::Sentence(format!("see \"One host is broken\" in {}", guide!("tasks")));
-        diagnosis = diagnosis.and(FollowUp::new("or", "if it fails only there", task));
+        diagnosis = diagnosis.with_follow_up(FollowUp::new("or", "if it fails only there", task));
     }
     Some(diagnosis)
 }
 
-fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Option<Diagnosis> {
+fn diagnose_failing_by_history(
+    facts: Facts<'_>,
+    run: &Entry,
+    failed_at: StoreTime,
+) -> Option<Diagnosis> {
     if !failure_matters(facts, run, failed_at) {
         return None;
     }
 
     let who = &run.claimant;
     if run.ending == Ending::Expired {
-        let start = facts.time(run.grant_time().unwrap_or(failed_at));
-        let headline = format!("started at {start} by {}, {FELL_SILENT}", at_host(who));
+        let start = facts.format_time(run.grant_time().unwrap_or(failed_at));
+        let headline = format!("started at {start} by {}, {FELL_SILENT}", user_at_host(who));
         let rerun = Rerun::on_another_host(who);
         return Some(rerun.diagnosis(facts, DiagnosisKind::HostDied, &headline));
     }
 
     let past = facts.past;
-    let since = facts.time(past.failing_since.unwrap_or(failed_at));
+    let since = facts.format_time(past.failing_since.unwrap_or(failed_at));
     // Only an unscheduled job is excused for being stopped. A scheduled job has to succeed.
-    if past.own_failures() < 2 && facts.schedule.is_none() {
-        return Some(stopped_runs(facts, run, &since));
+    if past.uninterrupted_failures() < 2 && facts.schedule.is_none() {
+        return Some(diagnose_stopped_runs(facts, run, &since));
     }
 
     let host = &who.host;
@@ -330,7 +368,7 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
             format!("the last run was interrupted at {since} on {host} ({how})")
         }
         1 => format!("the last run failed at {since} on {host} ({how})"),
-        RUNS.. => format!("failed {RUNS} times or more, last on {host} ({how})"),
+        RUNS_JUDGED.. => format!("failed {RUNS_JUDGED} times or more, last on {host} ({how})"),
         count => format!("failed {count} times since {since}, last on {host} ({how})"),
     };
 
@@ -355,12 +393,12 @@ fn describe_ending(run: &Entry) -> String {
 }
 
 /// Several runs of a job without a schedule have had no success, but mostly because they were stopped.
-fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
+fn diagnose_stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
     let stopped = match facts.past.interruptions {
         1 => "1 run was stopped before it finished".to_owned(),
         count => format!("{count} runs were stopped before they finished"),
     };
-    let failed = if facts.past.own_failures() > 0 {
+    let failed = if facts.past.uninterrupted_failures() > 0 {
         ", and 1 failed"
     } else {
         ""
@@ -373,17 +411,17 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
         None => "if nobody meant to stop it, check whether its caller has a timeout".to_owned(),
     };
 
-    let resolve = NextStep::Command(suggestions::resolve(facts));
+    let resolve = NextStep::Command(suggestions::resolve_command(facts));
     let dismiss = FollowUp::new("dismiss", "if it need not run again", resolve);
     Diagnosis::new(DiagnosisKind::Failing, &headline, &step)
-        .and(dismiss)
+        .with_follow_up(dismiss)
         .warning_if(true)
 }
 
 /// Returns whether a failed run still needs attention.
 fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: StoreTime) -> bool {
     let is_scheduled = facts.schedule.is_some();
-    let is_old = facts.now.taken_as_store_time().since(failed_at) > REMEMBERED;
+    let is_old = facts.now.taken_as_store_time().since(failed_at) > PAST_TROUBLE_RETENTION;
     if is_old && !is_scheduled {
         return false;
     }
@@ -391,20 +429,21 @@ fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: StoreTime) -
     match facts.oldest_row(Holder::is_running) {
         // If the current run has lasted much longer than the failed one, it is past the point of failure.
         Some(running) => {
-            facts.past.own_failures() > 1 && is_usual(running.held, Some(failed_run.held))
+            facts.past.uninterrupted_failures() > 1
+                && is_usual_duration(running.held, Some(failed_run.held))
         }
         None => facts.past.failures > 1 || is_scheduled,
     }
 }
 
-fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     if facts.rows.iter().any(Holder::is_running) {
         return None;
     }
     let schedule = facts.schedule?;
     let failure = schedule.job.records.last_failure()?;
 
-    let failed_at = facts.time(failure.at);
+    let failed_at = facts.format_time(failure.at);
     let mut headline = if schedule.job.has_recorded_interruption() {
         format!("the last run was interrupted at {failed_at}")
     } else if failure.exit.is_none() && schedule.job.has_begun_run_since_last_end() {
@@ -428,17 +467,23 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
 }
 
 /// A job is overdue, and none of the earlier rules explains it.
-fn late(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_late(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
-    let mut headline = format!("overdue for {}", rough(schedule.job.late()?));
-    if let Some(row) = facts.obstacle() {
-        headline += &format!(", {}", obstacle(row));
+    let mut headline = format!(
+        "overdue for {}",
+        format_duration(schedule.job.overdue_by()?)
+    );
+    if let Some(row) = facts.blocking_row() {
+        headline += &format!(", {}", describe_obstacle(row));
     } else if let Some(at) = facts.past.refused_at {
-        headline += &format!(", the key was busy at {}", facts.time(at));
+        headline += &format!(", the key was busy at {}", facts.format_time(at));
     } else if let Some((host, at)) = schedule.advice().last_start()
         && at >= schedule.job.first_open_due_time()
     {
-        headline += &format!(", {host} started it at {} without a result", facts.time(at));
+        headline += &format!(
+            ", {host} started it at {} without a result",
+            facts.format_time(at)
+        );
     }
 
     let rerun = Rerun::as_before(facts.last_runner());
@@ -446,9 +491,9 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
 }
 
 /// A job has recovered, but its recently missed due times have not been notified yet.
-fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
+fn diagnose_missed(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
-    let missed = schedule.missed()?;
+    let missed = schedule.last_gap()?;
     if missed.is_notified || !is_recent(missed.last, schedule) {
         return None;
     }
@@ -457,16 +502,16 @@ fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// Returns whether a due time is recent enough to report.
 pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
-    schedule.job.now.since(due) <= REMEMBERED.max(schedule.job.interval() * 2)
+    schedule.job.now.since(due) <= PAST_TROUBLE_RETENTION.max(schedule.job.interval() * 2)
 }
 
 pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
-    let times = missed_times(missed, facts.now);
+    let times = format_missed_times(missed, facts.now);
     let headline = format!("it is working again, but had no success {times}");
 
     let begun_on = facts
         .schedule
-        .and_then(|state| state.job.host_of_only_run_in(missed));
+        .and_then(|state| state.job.host_of_at_most_once_run_in(missed));
     let step = match begun_on {
         Some(host) => {
             format!("check how far the job got on {host} before you redo that work")

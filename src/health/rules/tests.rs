@@ -4,7 +4,7 @@ use super::*;
 use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
-use crate::output::text::moment_in_zone;
+use crate::output::text::format_time_with_zone;
 use crate::schedule::{
     self, CheckIn, DeclaredJob, Declarer, Every, JobEndCause, ScheduledStart, Stage,
 };
@@ -80,7 +80,7 @@ pub(crate) fn overview_of(scenarios: &[(&str, &str)]) -> Overview {
     for (name, scenario) in scenarios {
         add_scenario(&mut overview, name, scenario);
     }
-    overview.judge();
+    overview.diagnose_all();
     overview
 }
 
@@ -137,7 +137,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
             "own-timeout" | "default-timeout" => {
                 let run = overview.rows.last_mut().expect("a run");
                 run.grant.owner = Owner::generate().with_time_limit(TimeLimit {
-                    length: age,
+                    duration: age,
                     is_own: event == "own-timeout",
                 });
                 // The owner is now of this version, which records the beginning of a run.
@@ -201,13 +201,13 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     if run == "stopped" {
                         start.end_cause = JobEndCause::Interrupted;
                     }
-                    schedule::note_run(&mut noted, &entry, &start, now(ago(age)));
+                    schedule::record_run_end(&mut noted, &entry, &start, now(ago(age)));
                 }
                 entries.push(entry);
             }
         }
     }
-    let schedule = ScheduleState::of(&noted, now(NOW));
+    let schedule = ScheduleState::from_rows(&noted, now(NOW));
     let schedule = schedule.map(|state| state.with_holders(overview.rows_of(&key)));
     overview.schedules.extend(schedule);
     let successes: Vec<_> = entries
@@ -230,7 +230,7 @@ pub(crate) fn dated(text: &str) -> String {
     let parts = text
         .split(['<', '>'])
         .map(|part| match humantime::parse_duration(part) {
-            Ok(age) => moment_in_zone(ago(age), NOW),
+            Ok(age) => format_time_with_zone(ago(age), NOW),
             Err(_) => part.to_owned(),
         });
     parts.collect()
@@ -433,7 +433,7 @@ fn advice_after(scenario: &str, change: impl Fn(&mut Entry)) -> String {
     for past in overview.pasts.values_mut() {
         change(past.last.as_mut().expect("a run"));
     }
-    overview.judge();
+    overview.diagnose_all();
     overview.troubles()[0].1.advice()
 }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use nix::unistd::mkstemp;
 
 /// The number of bytes to buffer before spilling to a file.
-const IN_MEMORY: usize = 64 << 10;
+const IN_MEMORY_MAX: usize = 64 << 10;
 
 /// Bytes of one stream: 0 is standard output, 1 is standard error.
 #[derive(Debug)]
@@ -41,10 +41,10 @@ impl Backlog {
         }
     }
 
-    /// Moves the pieces to a file in `directory` if they exceed [`IN_MEMORY`]. An error loses
+    /// Moves the pieces to a file in `directory` if they exceed [`IN_MEMORY_MAX`]. An error loses
     /// nothing.
     pub(super) fn spill(&mut self, directory: &Path) -> io::Result<()> {
-        if self.bytes_in_memory <= IN_MEMORY {
+        if self.bytes_in_memory <= IN_MEMORY_MAX {
             return Ok(());
         }
 

@@ -51,7 +51,7 @@ impl Capture {
     pub(crate) fn fork(holds_back: bool) -> io::Result<(Self, Pipes)> {
         let (stdout_reader, stdout) = pipe()?;
         // Only a single pipe keeps the order of both streams.
-        let (stderr_reader, stderr) = if have_one_destination() {
+        let (stderr_reader, stderr) = if stdout_and_stderr_are_same_file() {
             (None, stdout.try_clone()?)
         } else {
             let (reader, writer) = pipe()?;
@@ -67,12 +67,12 @@ impl Capture {
     }
 
     /// Reports the job's result. Without this call it counts as failed.
-    pub(crate) fn conclude(&self, succeeded: bool) {
+    pub(crate) fn send_result(&self, succeeded: bool) {
         self.channel.send(&succeeded);
     }
 
     /// Returns the next report, if it has arrived.
-    pub(crate) fn report(&self) -> Option<OutputReport> {
+    pub(crate) fn try_receive_report(&self) -> Option<OutputReport> {
         match self.channel.receive() {
             Ok(Some(report)) => Some(report),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
@@ -108,7 +108,7 @@ fn pipe() -> io::Result<(PipeReader, PipeWriter)> {
     Ok((reader, writer))
 }
 
-fn have_one_destination() -> bool {
+fn stdout_and_stderr_are_same_file() -> bool {
     match (fstat(io::stdout()), fstat(io::stderr())) {
         (Ok(out), Ok(err)) => (out.st_dev, out.st_ino) == (err.st_dev, err.st_ino),
         _ => false,

@@ -73,7 +73,7 @@ pub(super) fn run(
     // Moves both streams to descriptors that can be closed, because their reader waits for EOF.
     let stdout = io::stdout().as_fd().try_clone_to_owned()?;
     let stderr = io::stderr().as_fd().try_clone_to_owned()?;
-    fork::release_streams();
+    fork::redirect_streams_to_null();
 
     let mut pump = Pump {
         channel: Some(channel),
@@ -86,7 +86,7 @@ pub(super) fn run(
         pump.handling = Handling::Hold;
     }
 
-    while pump.prepare() {
+    while pump.load_next_piece() {
         pump.step()?;
     }
     Ok(())
@@ -94,8 +94,8 @@ pub(super) fn run(
 
 impl Pump {
     /// Finds the next piece to write, and returns whether anything is left to do.
-    fn prepare(&mut self) -> bool {
-        while self.handling == Handling::Pass && self.outlet().is_none() {
+    fn load_next_piece(&mut self) -> bool {
+        while self.handling == Handling::Pass && self.destination().is_none() {
             self.current = None;
             match self.backlog.pop() {
                 Ok(None) => break,
@@ -121,7 +121,7 @@ impl Pump {
     }
 
     /// Returns where the current piece goes.
-    fn outlet(&self) -> Option<BorrowedFd<'_>> {
+    fn destination(&self) -> Option<BorrowedFd<'_>> {
         let stream = usize::from(self.current.as_ref()?.stream);
         self.outlets[stream].as_ref().map(AsFd::as_fd)
     }
@@ -139,7 +139,7 @@ impl Pump {
         if let Some(channel) = channel {
             fds.push(PollFd::new(channel.as_fd(), PollFlags::POLLIN));
         }
-        if let Some(outlet) = self.outlet() {
+        if let Some(outlet) = self.destination() {
             fds.push(PollFd::new(outlet, PollFlags::POLLOUT));
         } else {
             for pipe in self.pipes.iter().flatten() {
@@ -157,7 +157,7 @@ impl Pump {
         {
             // If dblock has died, the job counts as failed.
             let succeeded = matches!(channel.receive(), Ok(Some(true)));
-            self.end(succeeded);
+            self.on_job_end(succeeded);
         } else if self.current.is_some() {
             self.write();
         } else {
@@ -168,7 +168,7 @@ impl Pump {
     }
 
     /// Handles the job's end. Its output is all in the pipes, but a daemon may keep them open.
-    fn end(&mut self, succeeded: bool) {
+    fn on_job_end(&mut self, succeeded: bool) {
         self.has_ended = true;
         if self.handling == Handling::Hold && succeeded {
             self.handling = Handling::Discard;
@@ -215,12 +215,12 @@ impl Pump {
     }
 
     fn write(&mut self) {
-        let (Some(outlet), Some(piece)) = (self.outlet(), &self.current) else {
+        let (Some(outlet), Some(piece)) = (self.destination(), &self.current) else {
             return;
         };
 
         let stream = usize::from(piece.stream);
-        let done = match write(outlet, portion(&piece.bytes)) {
+        let done = match write(outlet, nonblocking_prefix(&piece.bytes)) {
             Ok(length) => length,
             Err(Errno::EAGAIN) => 0,
             // The job gets its SIGPIPE, as in `yes | head`.
@@ -247,7 +247,7 @@ impl Pump {
 
 /// Returns as much as a writable pipe takes without blocking (pipe(7)), in whole lines if
 /// possible, because others may write to the same log.
-fn portion(bytes: &[u8]) -> &[u8] {
+fn nonblocking_prefix(bytes: &[u8]) -> &[u8] {
     let Some(most) = bytes.get(..PIPE_BUF) else {
         return bytes;
     };

@@ -11,14 +11,14 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
 
-use super::launch::command;
+use super::launch::build_command;
 use crate::system::{clock, origin};
 
 /// The longest output, in bytes.
 const OUTPUT_MAX: u64 = 64 << 10;
 
 /// How often to check whether the command has ended.
-const POLL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 pub(crate) enum CaptureError {
     TimedOut,
@@ -40,7 +40,7 @@ pub(crate) fn capture(
     limit: Duration,
 ) -> Result<String, CaptureError> {
     let no_variables: [(&str, String); 0] = [];
-    let mut shell = command("/bin/sh".as_ref(), remove, &no_variables);
+    let mut shell = build_command("/bin/sh".as_ref(), remove, &no_variables);
     shell
         .args(["-c", script])
         .process_group(0)
@@ -58,7 +58,7 @@ pub(crate) fn capture(
     }
 
     let mut child = shell.spawn()?;
-    let output = collect(&mut child, limit);
+    let output = read_until_exit(&mut child, limit);
     let is_running = matches!(child.try_wait(), Ok(None));
     if is_running && let Ok(group) = i32::try_from(child.id()) {
         killpg(Pid::from_raw(group), Signal::SIGKILL).ok();
@@ -70,7 +70,7 @@ pub(crate) fn capture(
 
 /// Reads until the command exits, not until EOF: an agent that the command has started may keep the
 /// pipe open.
-fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> {
+fn read_until_exit(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> {
     let deadline = clock::now() + limit;
     let mut output = Vec::new();
     let pipe = child.stdout.take().ok_or(io::Error::other("no pipe"))?;
@@ -90,7 +90,7 @@ fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> 
 
         match status {
             Ok(None) if clock::now() >= deadline => return Err(CaptureError::TimedOut),
-            Ok(None) => clock::pause(POLL),
+            Ok(None) => clock::pause(POLL_INTERVAL),
             Ok(Some(status)) if !status.success() => {
                 return Err(CaptureError::Failed(status.to_string()));
             }

@@ -19,7 +19,7 @@ pub(in crate::job) const GUARD_NAME: &CStr = c"lock-guard";
 /// Returns the processes of a tree to which an inner dblock will pass a signal on. In doubt, a process
 /// is left out, and so may get the signal from both. `was_signalled` says which processes have been sent
 /// the signal already.
-pub(super) fn processes(
+pub(super) fn signalled_by_inner_dblock(
     tree: &[Entry],
     sig: Sig,
     was_signalled: impl Fn(&Entry) -> bool,
@@ -31,8 +31,8 @@ pub(super) fn processes(
     let mut found = HashSet::new();
     for entry in tree {
         let own = match guard_and_dblock_above(entry, &by_pid) {
-            Some((guard, dblock)) if receives(dblock, sig, was_signalled(dblock)) => {
-                SignalAccess::of(guard.pid)
+            Some((guard, dblock)) if receives_signal(dblock, sig, was_signalled(dblock)) => {
+                SignalAccess::for_pid(guard.pid)
             }
             _ => None,
         };
@@ -43,7 +43,7 @@ pub(super) fn processes(
         guards.insert(entry.pid, guard);
 
         // The job may have changed to a user whom only the outer dblock can signal.
-        if SignalAccess::of(entry.pid).is_some_and(|target| guard.may_signal(&target)) {
+        if SignalAccess::for_pid(entry.pid).is_some_and(|target| guard.may_signal(&target)) {
             found.insert(entry.pid);
         }
     }
@@ -56,15 +56,15 @@ fn guard_and_dblock_above<'a>(
     by_pid: &HashMap<Pid, &'a Entry>,
 ) -> Option<(&'a Entry, &'a Entry)> {
     let parent = |entry: &Entry| by_pid.get(&entry.parent).copied();
-    let guard = parent(job).filter(|it| it.has_name(GUARD_NAME))?;
-    let spare = parent(guard).filter(|it| it.has_name(SPARE_NAME))?;
+    let guard = parent(job).filter(|entry| entry.has_name(GUARD_NAME))?;
+    let spare = parent(guard).filter(|entry| entry.has_name(SPARE_NAME))?;
     Some((guard, parent(spare)?))
 }
 
 /// Returns whether a signal reaches a dblock's handler. Its caller may have had it ignore the
 /// signal, as nohup(1) does, or block it.
-fn receives(dblock: &Entry, sig: Sig, was_signalled: bool) -> bool {
-    let Some(access) = SignalAccess::of(dblock.pid) else {
+fn receives_signal(dblock: &Entry, sig: Sig, was_signalled: bool) -> bool {
+    let Some(access) = SignalAccess::for_pid(dblock.pid) else {
         return false;
     };
 

@@ -53,11 +53,11 @@ pub(super) fn start(
         spec.heir_of
             .is_some_and(|group| tty.is_in_foreground(group))
     });
-    let invitation = witness.map(Witness::invitation);
+    let invitation = witness.map(Witness::group_joiner);
     let inherited = spec.inherited;
     let parent = getpid();
 
-    let mut command = command(&spec.command, &spec.remove, set);
+    let mut command = build_command(&spec.command, &spec.remove, set);
     command.args(&spec.arguments).process_group(0);
     // SAFETY: the guard is single-threaded, so no other thread can hold a lock at the fork.
     // `invite_witness` relies on this, because it allocates. The other calls are async-signal-safe.
@@ -79,7 +79,7 @@ pub(super) fn start(
                 // group may do this.
                 tcsetpgrp(terminal, getpid()).ok();
             }
-            restore(inherited)?;
+            restore_inherited(inherited)?;
 
             // Checked right before exec, because the machine may have been suspended since the
             // start was requested.
@@ -91,7 +91,9 @@ pub(super) fn start(
     }
 
     // `Job` waits for the child by its pid.
-    let child = command.spawn().map_err(|error| start_fault(spec, &error))?;
+    let child = command
+        .spawn()
+        .map_err(|error| explain_start_error(spec, &error))?;
     Ok(Pid::from_raw(child.id().cast_signed()))
 }
 
@@ -100,17 +102,17 @@ pub(super) fn start(
 #[expect(unsafe_code, reason = "the set-up has to follow that of std")]
 pub fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
     nix::sys::prctl::set_child_subreaper(false).ok();
-    let mut command = command(&spec.command, &spec.remove, set);
+    let mut command = build_command(&spec.command, &spec.remove, set);
     let inherited = spec.inherited;
     // SAFETY: it runs in this process, without a fork, right before exec.
-    unsafe { command.pre_exec(move || restore(inherited)) };
+    unsafe { command.pre_exec(move || restore_inherited(inherited)) };
 
     let error = command.args(&spec.arguments).exec();
-    start_fault(spec, &error)
+    explain_start_error(spec, &error)
 }
 
 #[expect(clippy::disallowed_methods, reason = "processes are started here")]
-pub(super) fn command(
+pub(super) fn build_command(
     program: &OsStr,
     remove: &[&str],
     set: &[(impl AsRef<OsStr>, String)],
@@ -154,7 +156,7 @@ impl Helper {
         // Its exit status would be lost if SIGCHLD were ignored.
         signals::heed_children()?;
 
-        let mut command = command(OsStr::new("/bin/sh"), remove, set);
+        let mut command = build_command(OsStr::new("/bin/sh"), remove, set);
         command
             .args([OsStr::new("-c"), script])
             .stdin(input)
@@ -200,16 +202,20 @@ impl Helper {
 }
 
 /// Runs a program to its end with this input, and returns what it has printed.
-pub(crate) fn call(program: &str, arguments: &[&str], input: Stdio) -> io::Result<Output> {
+pub(crate) fn run_to_completion(
+    program: &str,
+    arguments: &[&str],
+    input: Stdio,
+) -> io::Result<Output> {
     signals::heed_children()?;
     let no_variables: [(&str, String); 0] = [];
-    let mut command = command(OsStr::new(program), &[], &no_variables);
+    let mut command = build_command(OsStr::new(program), &[], &no_variables);
     command.args(arguments).stdin(input).output()
 }
 
 /// Returns what a program prints, if it exists and succeeds.
 pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
-    let output = call(program, arguments, Stdio::null()).ok()?;
+    let output = run_to_completion(program, arguments, Stdio::null()).ok()?;
     if !output.status.success() {
         return None;
     }
@@ -218,7 +224,7 @@ pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
 
 /// Closes the standard descriptors that were closed at the start, and restores the signals.
 #[expect(unsafe_code, reason = "the descriptors have no owner")]
-fn restore(inherited: Inherited) -> io::Result<()> {
+fn restore_inherited(inherited: Inherited) -> io::Result<()> {
     for descriptor in 0..3 {
         if origin::was_closed(descriptor) {
             // SAFETY: Rust's runtime opened this descriptor for itself, and no longer uses it.
@@ -230,7 +236,7 @@ fn restore(inherited: Inherited) -> io::Result<()> {
 
 /// Explains why a command did not start. A script with a missing interpreter causes the same
 /// error as a missing script.
-fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
+fn explain_start_error(spec: &JobSpec, error: &io::Error) -> StartFault {
     let name = spec.command.to_string_lossy();
     let (kind, text) = match error.raw_os_error().map(Errno::from_raw) {
         Some(TOO_LATE) => (
@@ -242,7 +248,7 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
             Unstarted::NoProcess,
             format!("cannot start a process for {name}: {error}"),
         ),
-        Some(Errno::ENOENT) => match find(spec) {
+        Some(Errno::ENOENT) => match find_program(spec) {
             Some(file) => (
                 Unstarted::NotExecutable,
                 format!(
@@ -253,7 +259,7 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
             ),
             None => (
                 Unstarted::NotFound,
-                format!("command not found: {name}{}", shell_needed(&name)),
+                format!("command not found: {name}{}", shell_advice(&name)),
             ),
         },
         _ => (
@@ -265,7 +271,7 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
 }
 
 /// Returns advice for a command that only a shell understands, if it looks like one.
-pub(crate) fn shell_needed(command: &str) -> &'static str {
+pub(crate) fn shell_advice(command: &str) -> &'static str {
     const BUILTINS: &[&str] = &[
         ".", ":", "cd", "eval", "exec", "exit", "export", "for", "if", "set", "source", "trap",
         "ulimit", "umask", "until", "while", "{", "(", "!",
@@ -291,7 +297,7 @@ fn is_assignment(word: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
-fn find(spec: &JobSpec) -> Option<PathBuf> {
+fn find_program(spec: &JobSpec) -> Option<PathBuf> {
     let command = Path::new(&spec.command);
     if command.to_string_lossy().contains('/') {
         return command.exists().then(|| command.to_owned());

@@ -29,7 +29,7 @@ use nix::unistd::{Pid, getpgid, getpid};
 pub(crate) use self::capture::{CaptureError, capture};
 pub(super) use self::inner_jobs::{GUARD_NAME, SPARE_NAME};
 pub use self::launch::{Helper, JobSpec, replace};
-pub(crate) use self::launch::{call, output_of, shell_needed};
+pub(crate) use self::launch::{output_of, run_to_completion, shell_advice};
 pub(crate) use self::targets::Targets;
 use crate::job::outcome::StartFault;
 use crate::job::witness::Witness;
@@ -84,11 +84,11 @@ impl Job {
         set: &[(String, String)],
         deadline: Tick,
     ) -> Result<Self, StartFault> {
-        Self::start_on(Roster::default(), spec, set, deadline)
+        Self::start_with_roster(Roster::default(), spec, set, deadline)
     }
 
     /// Like `start`, but also records the job's processes in `roster`.
-    pub(crate) fn start_on(
+    pub(crate) fn start_with_roster(
         roster: Roster,
         spec: &JobSpec,
         set: &[(String, String)],
@@ -152,14 +152,14 @@ impl Job {
     /// is signalled: those in other pid namespaces drop out of the tree when their parents exit.
     pub(crate) fn survey(&mut self) -> Vec<Entry> {
         let tree = self.tree();
-        self.targets.remember(&tree);
+        self.targets.remember_tree(&tree);
         self.foreign = processes::in_other_namespaces(&tree);
         tree
     }
 
     /// Returns whether the job seems to span pid namespaces, without a survey.
     pub(crate) fn may_span_namespaces(&self) -> bool {
-        self.spans_namespaces() || processes::glimpse_other_namespace(&[self.leader, getpid()])
+        self.spans_namespaces() || processes::seems_to_span_namespaces(&[self.leader, getpid()])
     }
 
     /// Returns whether the last survey has found processes in other pid namespaces.
@@ -182,7 +182,7 @@ impl Job {
         };
         let was_signalled = |entry: &Entry| asked.contains(&entry.pid) || is_in_group(entry);
         for sig in stop_signals {
-            let inner_jobs = inner_jobs::processes(tree, *sig, was_signalled);
+            let inner_jobs = inner_jobs::signalled_by_inner_dblock(tree, *sig, was_signalled);
             let strays = tree
                 .iter()
                 .filter(|entry| !was_signalled(entry) && !inner_jobs.contains(&entry.pid));
@@ -193,7 +193,7 @@ impl Job {
         let stopped: Vec<Entry> = tree
             .iter()
             .filter(|entry| !asked.contains(&entry.pid))
-            .filter_map(Entry::again)
+            .filter_map(Entry::reread)
             .filter(Entry::is_stopped)
             .collect();
         processes::signal_all(&stopped, libc::SIGCONT);
@@ -221,10 +221,10 @@ impl Job {
         }
 
         self.targets.include_whole_tree();
-        self.foreign = processes::families(&self.foreign);
+        self.foreign = processes::with_descendants(&self.foreign);
         processes::signal_all(&self.foreign, libc::SIGKILL);
 
-        let kept = self.own_children();
+        let kept = self.separately_reaped_children();
         let killer = self.killer.get_or_insert_with(TreeKiller::after_survey);
         killer.kill_round(Exceptions {
             kept: &kept,
@@ -237,7 +237,8 @@ impl Job {
     #[must_use]
     pub fn is_over(&self) -> bool {
         if self.targets.is_whole_tree() {
-            !processes::has_living_child(None) && processes::families(&self.foreign).is_empty()
+            !processes::has_living_child(None)
+                && processes::with_descendants(&self.foreign).is_empty()
         } else {
             !processes::has_living_child(None) || self.group_is_empty()
         }
@@ -257,7 +258,7 @@ impl Job {
         };
         if self.targets.is_leader_reaped() {
             entries.retain(|entry| entry.group != self.leader);
-            entries.extend(processes::remains(self.leader));
+            entries.extend(processes::remaining_members(self.leader));
         }
         entries.iter().map(|entry| entry.pid).collect()
     }
@@ -287,7 +288,8 @@ impl Job {
         self.reap_others();
 
         // Twice, because a search can miss a process that is forking.
-        let is_gone = is_over && (0..2).all(|_| processes::remains(self.leader).is_empty());
+        let is_gone =
+            is_over && (0..2).all(|_| processes::remaining_members(self.leader).is_empty());
         // The group may be empty only because the other thread has just begun to kill the tree.
         if is_gone && self.targets.is_whole_tree() == was_whole_tree {
             self.gone = true;
@@ -304,7 +306,7 @@ impl Job {
         }
 
         if let Some(Fate::Stopped(number)) = processes::ask(self.leader, Question::Stopped)? {
-            changes.push(Change::Stopped(self.stop_by_terminal(number)));
+            changes.push(Change::Stopped(self.terminal_stop_signal(number)));
         }
 
         if let Some(Fate::Ended(ended)) = processes::ask(self.leader, Question::Ended)? {
@@ -323,9 +325,9 @@ impl Job {
 
     /// Returns the signal of a stop that counts as the terminal's, or `None` for any other stop.
     /// `number` is the signal that has stopped the first process.
-    fn stop_by_terminal(&mut self, number: i32) -> Option<i32> {
+    fn terminal_stop_signal(&mut self, number: i32) -> Option<i32> {
         let witness = self.witness.as_mut()?;
-        match witness.stop() {
+        match witness.take_stop_signal() {
             // SIGSTOP counts as the terminal's only if the job is in its foreground.
             Some(libc::SIGSTOP) if !self.has_terminal() => None,
             Some(stop) => Some(stop),
@@ -341,7 +343,7 @@ impl Job {
 
     fn tree(&self) -> Vec<Entry> {
         let mut entries = processes::descendants(&[]);
-        let mut foreign = processes::families(&self.foreign);
+        let mut foreign = processes::with_descendants(&self.foreign);
         let listed: HashSet<Pid> = entries.iter().map(|entry| entry.pid).collect();
         foreign.retain(|entry| !listed.contains(&entry.pid));
         entries.extend(foreign);
@@ -362,7 +364,7 @@ impl Job {
     }
 
     /// Returns the children that are reaped separately, to keep their pids reserved.
-    fn own_children(&self) -> Vec<Pid> {
+    fn separately_reaped_children(&self) -> Vec<Pid> {
         let mut children = Vec::new();
         if !self.targets.is_leader_reaped() {
             children.push(self.leader);
@@ -378,7 +380,7 @@ impl Job {
         if !processes::has_dead_child() {
             return;
         }
-        let own = self.own_children();
+        let own = self.separately_reaped_children();
         for child in processes::children(getpid()) {
             if !own.contains(&child) {
                 processes::reap(child);

@@ -46,14 +46,14 @@ impl Targets {
     /// Sends a signal to the first process if it is meant for one program, and otherwise to the group.
     pub(crate) fn forward(&self, sig: Sig) {
         if matches!(sig, Sig::Usr1 | Sig::Usr2 | Sig::Alrm) {
-            self.signal_first(sig);
+            self.signal_leader(sig);
         } else {
             self.signal_group(sig.number());
         }
     }
 
     /// Sends a signal to the first process, unless that has been reaped.
-    pub(crate) fn signal_first(&self, sig: Sig) {
+    pub(crate) fn signal_leader(&self, sig: Sig) {
         if let GroupAddress::ByLeader = *self.group() {
             signals::send(self.leader, sig.number()).ok();
         }
@@ -104,7 +104,7 @@ impl Targets {
         self.is_whole.load(Ordering::SeqCst)
     }
 
-    pub(super) fn remember(&self, tree: &[Entry]) {
+    pub(super) fn remember_tree(&self, tree: &[Entry]) {
         self.known.set_listed(tree);
     }
 
@@ -144,7 +144,7 @@ mod tests {
         let (first, daemon) = (Probe::start(None), Probe::start(None));
         let member = Probe::start(Some(&first));
         let roster = Roster::new();
-        Targets::new(first.pid(), roster.clone()).remember(&[daemon.entry()]);
+        Targets::new(first.pid(), roster.clone()).remember_tree(&[daemon.entry()]);
 
         roster.stop_or_kill();
         for probe in [member, daemon] {
@@ -156,11 +156,11 @@ mod tests {
     fn a_job_that_is_over_gets_no_signals() {
         let (first, daemon) = (Probe::start(None), Probe::start(None));
         let targets = Targets::new(first.pid(), Roster::new());
-        targets.remember(&[daemon.entry()]);
+        targets.remember_tree(&[daemon.entry()]);
 
         targets.dismiss();
         targets.signal_all(libc::SIGKILL);
-        targets.signal_first(Sig::Term);
+        targets.signal_leader(Sig::Term);
         assert_eq!([first.signals(), daemon.signals()], ["", ""]);
     }
 }

@@ -146,7 +146,7 @@ impl Guard {
             deadline: deadline.since_boot(),
             scope,
         };
-        if !self.order(&order) {
+        if !self.send_order(&order) {
             return Err(StartFault {
                 kind: Unstarted::NoProcess,
                 text: format!("{}; {}", Self::DIED_EARLY, Self::RUN_AGAIN),
@@ -159,25 +159,25 @@ impl Guard {
 
     /// Sends the guard a later deadline.
     pub fn extend(&mut self, deadline: Tick) {
-        self.order(&Order::Deadline(deadline.since_boot()));
+        self.send_order(&Order::Deadline(deadline.since_boot()));
     }
 
     /// Forwards a signal to the job.
     pub fn forward(&mut self, sig: Sig) {
         self.is_stopping |= sig.asks_to_stop();
-        self.order(&Order::Forward(sig.number()));
+        self.send_order(&Order::Forward(sig.number()));
     }
 
     /// Asks only the first process to stop. From then on, the job lasts until its whole tree is gone.
-    pub(crate) fn stop_first(&mut self, sig: Sig) {
+    pub(crate) fn stop_first_process(&mut self, sig: Sig) {
         self.is_stopping = true;
-        self.order(&Order::StopFirst(sig.number()));
+        self.send_order(&Order::StopFirst(sig.number()));
     }
 
     /// Terminates processes of the job.
     pub fn terminate(&mut self, scope: Scope) {
         self.is_stopping = true;
-        self.order(&Order::Terminate(scope));
+        self.send_order(&Order::Terminate(scope));
     }
 
     /// Makes the job's process group an orphaned one (setpgid(2)), which nobody in
@@ -185,13 +185,13 @@ impl Guard {
     /// the terminal. Call it if dblock's own group is orphaned, and before the job
     /// starts if that is known by then.
     pub fn orphan_job(&mut self) {
-        self.order(&Order::Orphan);
+        self.send_order(&Order::Orphan);
     }
 
     /// Asks for [`Report::Survivors`].
     pub fn name_survivors(&mut self) {
         self.has_asked_for_survivors = true;
-        self.order(&Order::Name);
+        self.send_order(&Order::ReportSurvivors);
     }
 
     /// Kills processes of the job until none is left. If the guard does not answer
@@ -203,7 +203,7 @@ impl Guard {
             Duty::None => {}
             Duty::Own => self.kill_adopted(),
             Duty::Guard => {
-                self.order(&Order::Kill(scope));
+                self.send_order(&Order::Kill(scope));
 
                 let now = clock::now();
                 let unanswered_since = *self.unanswered.get_or_insert(now);
@@ -372,7 +372,7 @@ impl Guard {
         }
     }
 
-    fn order(&self, order: &Order) -> bool {
+    fn send_order(&self, order: &Order) -> bool {
         // A failed send needs no retry. A dead guard is detected by EOF on its socket. A stopped
         // guard gets the order when it is continued. If its queue is full, the next order repeats
         // or supersedes this one.
@@ -387,7 +387,7 @@ impl Drop for Guard {
     /// socket is closed, because dblock cannot continue with it.
     fn drop(&mut self) {
         if self.duty == Duty::None {
-            self.order(&Order::Leave);
+            self.send_order(&Order::Leave);
             // The spare ends after the guard.
             fork::join(self.spare);
         }

@@ -28,7 +28,7 @@ pub(super) enum Order {
     /// Kill the group or the whole tree, until nothing is left of it.
     Kill(Scope),
     /// Report the job's remaining processes.
-    Name,
+    ReportSurvivors,
     /// Orphan the job's process group.
     Orphan,
     /// There is nothing left to guard.
@@ -85,7 +85,7 @@ mod tests {
         let (dblock, guard) = Channel::pair().expect("a pair of sockets");
         assert!(guard.send(&Report::Left));
         assert!(guard.send(&Report::Gone));
-        assert!(dblock.send(&Order::Name));
+        assert!(dblock.send(&Order::ReportSurvivors));
         drop(guard);
 
         let received = std::iter::from_fn(|| {

@@ -27,7 +27,7 @@ pub(super) fn run(
     let (guard, ()) = fork::spawn(GUARD_NAME, (), |_| {
         watch::run(channel, dblock, spec, roster)
     })?;
-    fork::release_streams();
+    fork::redirect_streams_to_null();
     loop {
         match waitpid(guard, Some(WaitPidFlag::WUNTRACED)) {
             Ok(WaitStatus::Exited(_, 0)) => return Ok(()),

@@ -21,10 +21,10 @@ use crate::system::fork::{self, Channel};
 use crate::system::processes::{self, Entry, Roster, Scope};
 
 /// Pause between kills: short, because the guard itself may be killed next.
-const KILL_AGAIN: Duration = Duration::from_millis(2);
+const KILL_INTERVAL: Duration = Duration::from_millis(2);
 /// Pause between checks of a group whose first process has ended, and between kills
 /// of processes that do not die at once.
-const CHECK_AGAIN: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The most survivors to name, so that they fit in one message and stay readable.
 const NAMED_MAX: usize = 100;
 
@@ -45,7 +45,7 @@ pub(super) fn run(
     let Some(started) = start_on_order(&channel, spec, roster)? else {
         return Ok(());
     };
-    fork::release_streams();
+    fork::redirect_streams_to_null();
 
     // The sentry's thread starts only now, because the job must be started from a single-threaded
     // process.
@@ -67,11 +67,13 @@ pub(super) fn run(
         if work.leave || watch.work_and_report(&work)? {
             return Ok(());
         }
-        watch.sentry.await_work(children.as_fd(), watch.pause())?;
+        watch
+            .sentry
+            .await_work(children.as_fd(), watch.idle_timeout())?;
     }
 }
 
-struct Started {
+struct StartedJob {
     job: Job,
     deadline: Tick,
     must_be_orphaned: bool,
@@ -82,7 +84,7 @@ fn start_on_order(
     channel: &Channel,
     spec: &JobSpec,
     roster: &Roster,
-) -> io::Result<Option<Started>> {
+) -> io::Result<Option<StartedJob>> {
     let mut must_be_orphaned = false;
     loop {
         clock::await_readable(&[channel.as_fd()], Duration::MAX)?;
@@ -93,7 +95,7 @@ fn start_on_order(
                 scope,
             })) => {
                 let deadline = Tick::from_boot(deadline);
-                match Job::start_on(roster.clone(), spec, &set, deadline) {
+                match Job::start_with_roster(roster.clone(), spec, &set, deadline) {
                     Ok(job) => {
                         // A later order could come too late: the group may be empty by then.
                         if scope == Scope::Tree {
@@ -102,7 +104,7 @@ fn start_on_order(
 
                         let report = Report::Started(job.leader().as_raw());
                         channel.send(&GuardMessage::Report(report));
-                        return Ok(Some(Started {
+                        return Ok(Some(StartedJob {
                             job,
                             deadline,
                             must_be_orphaned,
@@ -131,11 +133,11 @@ struct GuardedJob {
 
 impl GuardedJob {
     /// Returns how long the job may be left alone if nothing happens.
-    fn pause(&self) -> Duration {
+    fn idle_timeout(&self) -> Duration {
         match self.killing_since {
-            Some(since) if clock::now() - since < CHECK_AGAIN => KILL_AGAIN,
-            Some(_) => CHECK_AGAIN,
-            None if self.has_ended => CHECK_AGAIN,
+            Some(since) if clock::now() - since < CHECK_INTERVAL => KILL_INTERVAL,
+            Some(_) => CHECK_INTERVAL,
+            None if self.has_ended => CHECK_INTERVAL,
             None => Duration::MAX,
         }
     }
@@ -146,7 +148,7 @@ impl GuardedJob {
             self.survey(work)?;
         }
 
-        if let Some(scope) = self.sentry.killing() {
+        if let Some(scope) = self.sentry.kill_scope() {
             self.killing_since.get_or_insert_with(clock::now);
             self.job.kill(scope);
         } else if work.orphan {
@@ -177,7 +179,7 @@ impl GuardedJob {
         // was signalled before the first survey finished.
         for _ in 0..2 {
             let tree = self.job.survey();
-            let have_signals_waited = self.sentry.surveyed(tree.len())?;
+            let have_signals_waited = self.sentry.on_survey_done(tree.len())?;
             self.sentry
                 .set_may_span_namespaces(self.job.spans_namespaces())?;
             if !work.is_stop_requested || self.sentry.is_tree_doomed() {

@@ -148,7 +148,7 @@ impl LeaseFile {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
 
-        let file = sealed("")?;
+        let file = create_sealed_memfd("")?;
         let place = LeaseFileLocation {
             pid: getpid(),
             descriptor: file.as_raw_fd(),
@@ -162,7 +162,7 @@ impl LeaseFile {
     }
 
     #[must_use]
-    pub(crate) fn place(&self) -> &LeaseFileLocation {
+    pub(crate) fn location(&self) -> &LeaseFileLocation {
         &self.place
     }
 
@@ -175,7 +175,7 @@ impl LeaseFile {
             return;
         };
 
-        let new = sealed(&facts.text(standing));
+        let new = create_sealed_memfd(&facts.text(standing));
         if new.is_ok_and(|new| dup3(&new, file, OFlag::O_CLOEXEC).is_ok()) {
             self.published = Some(standing);
         } else if !matches!(standing, JobLease::Held(_)) {
@@ -186,7 +186,7 @@ impl LeaseFile {
 }
 
 /// Creates a sealed, read-only memfd containing `text`.
-fn sealed(text: &str) -> io::Result<OwnedFd> {
+fn create_sealed_memfd(text: &str) -> io::Result<OwnedFd> {
     let flags = MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING;
     let mut file = fs::File::from(memfd_create(NAME, flags)?);
     file.write_all(text.as_bytes())?;
@@ -232,7 +232,7 @@ impl Namespaces {
 
 /// The result of reading a lease file.
 #[derive(Debug)]
-pub(crate) enum Reading {
+pub(crate) enum LeaseReading {
     /// The lease is held, for this long at least.
     Held(LeaseFacts, Duration),
     /// The lease is not held.
@@ -263,30 +263,30 @@ impl LeaseFileLocation {
 
     /// Reads the file of the lease with this owner id.
     #[must_use]
-    pub(crate) fn read(&self, owner: &Owner) -> Reading {
+    pub(crate) fn read(&self, owner: &Owner) -> LeaseReading {
         if Namespaces::own() != self.namespaces {
             let why = "it is in another pid or time namespace, or /proc is not mounted";
-            return Reading::Unreadable(why.to_owned());
+            return LeaseReading::Unreadable(why.to_owned());
         }
 
-        let text = match self.text() {
+        let text = match self.read_text() {
             Ok(text) => text,
-            Err(error) => return self.explain(&error),
+            Err(error) => return self.classify_error(&error),
         };
 
         // The pid may now belong to another dblock.
         match LeaseFacts::parse(&text).filter(|(facts, _)| facts.grant.owner == *owner) {
-            None => Reading::Not(NotHeld::Gone),
-            Some((_, JobLease::Lost)) => Reading::Not(NotHeld::Lost),
-            Some((_, JobLease::Over)) => Reading::Not(NotHeld::Over),
+            None => LeaseReading::Not(NotHeld::Gone),
+            Some((_, JobLease::Lost)) => LeaseReading::Not(NotHeld::Lost),
+            Some((_, JobLease::Over)) => LeaseReading::Not(NotHeld::Over),
             Some((facts, JobLease::Held(expires))) => match expires - clock::now() {
-                Duration::ZERO => Reading::Not(NotHeld::Expired),
-                left => Reading::Held(facts, left),
+                Duration::ZERO => LeaseReading::Not(NotHeld::Expired),
+                left => LeaseReading::Held(facts, left),
             },
         }
     }
 
-    fn text(&self) -> io::Result<String> {
+    fn read_text(&self) -> io::Result<String> {
         let path = self.path();
         let found = fs::read_link(&path)?;
         // Reading somebody else's file, such as a pipe, would take data from its
@@ -303,15 +303,15 @@ impl LeaseFileLocation {
     }
 
     /// Distinguishes a dblock that is gone from one that may not be examined.
-    fn explain(&self, error: &io::Error) -> Reading {
+    fn classify_error(&self, error: &io::Error) -> LeaseReading {
         let probe = kill(self.pid, None);
         let is_dead = Entry::of(self.pid).is_some_and(|entry| entry.is_dead());
         let lacks_file = probe.is_ok() && error.kind() == io::ErrorKind::NotFound;
 
         if is_dead || probe == Err(Errno::ESRCH) || lacks_file {
-            Reading::Not(NotHeld::Gone)
+            LeaseReading::Not(NotHeld::Gone)
         } else {
-            Reading::Unreadable(error.to_string())
+            LeaseReading::Unreadable(error.to_string())
         }
     }
 }
@@ -372,22 +372,37 @@ mod tests {
         let facts = facts();
         let owner = &facts.grant.owner;
         let mut file = LeaseFile::new().expect("a file");
-        let place = *file.place();
-        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Gone)));
+        let place = *file.location();
+        assert!(matches!(
+            place.read(owner),
+            LeaseReading::Not(NotHeld::Gone)
+        ));
         file.publish(&facts, soon());
-        let Reading::Held(read, left) = place.read(owner) else {
+        let LeaseReading::Held(read, left) = place.read(owner) else {
             panic!("not held");
         };
         assert_eq!(read, facts);
         assert!(left <= Duration::from_secs(60));
         let other = Owner::generate();
-        assert!(matches!(place.read(&other), Reading::Not(NotHeld::Gone)));
+        assert!(matches!(
+            place.read(&other),
+            LeaseReading::Not(NotHeld::Gone)
+        ));
         file.publish(&facts, JobLease::Held(clock::now()));
-        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Expired)));
+        assert!(matches!(
+            place.read(owner),
+            LeaseReading::Not(NotHeld::Expired)
+        ));
         file.publish(&facts, JobLease::Lost);
-        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Lost)));
+        assert!(matches!(
+            place.read(owner),
+            LeaseReading::Not(NotHeld::Lost)
+        ));
         file.publish(&facts, JobLease::Over);
-        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Over)));
+        assert!(matches!(
+            place.read(owner),
+            LeaseReading::Not(NotHeld::Over)
+        ));
         assert!(
             OpenOptions::new()
                 .write(true)
@@ -396,7 +411,10 @@ mod tests {
                 .is_err()
         );
         drop(file);
-        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Gone)));
+        assert!(matches!(
+            place.read(owner),
+            LeaseReading::Not(NotHeld::Gone)
+        ));
     }
 
     #[test]
@@ -404,9 +422,9 @@ mod tests {
         let facts = facts();
         let mut file = LeaseFile::new().expect("a file");
         file.publish(&facts, soon());
-        let mut place = *file.place();
+        let mut place = *file.location();
         place.namespaces.time += 1;
         let owner = &facts.grant.owner;
-        assert!(matches!(place.read(owner), Reading::Unreadable(_)));
+        assert!(matches!(place.read(owner), LeaseReading::Unreadable(_)));
     }
 }

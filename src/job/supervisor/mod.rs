@@ -18,7 +18,7 @@ use std::time::Duration;
 pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Note, RunPlan, Survivors};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
-use crate::lease::hold::{HeldLease, Occasion, Renewal, StoreRequest};
+use crate::lease::hold::{HeldLease, ReleaseReason, Renewal, StoreRequest};
 use crate::store::End;
 use crate::system::clock::Tick;
 use crate::system::processes::{Ended, Scope};
@@ -43,9 +43,9 @@ struct Stopping {
 }
 
 /// The interval between kills while processes remain.
-const KILL_AGAIN: Duration = Duration::from_millis(50);
+const KILL_INTERVAL: Duration = Duration::from_millis(50);
 /// The same interval after [`ABANDON_AFTER`].
-const KILL_AGAIN_WHEN_STUCK: Duration = Duration::from_secs(1);
+const KILL_INTERVAL_WHEN_STUCK: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL to report the survivors.
 const REPORT_SURVIVORS_AFTER: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL a lost run ends, even with survivors, because
@@ -147,7 +147,7 @@ impl Supervisor {
     /// of a step, because a job that is terminated or continued must not find an old
     /// state.
     #[must_use]
-    pub(crate) fn standing(&self) -> JobLease {
+    pub(crate) fn job_lease(&self) -> JobLease {
         match &self.phase {
             RunPhase::Over(Outcome::Lost(..)) => JobLease::Lost,
             RunPhase::Over(_) | RunPhase::Done => JobLease::Over,
@@ -221,14 +221,14 @@ impl Supervisor {
         match event {
             Event::Signal(sig) => self.on_signal(sig, now, actions),
             Event::Answer(sent, reply) => {
-                if let Some(attempt) = self.lease.answer(sent, reply, now) {
+                if let Some(attempt) = self.lease.on_reply(sent, reply, now) {
                     self.on_renewal(attempt, now, actions);
                 }
             }
-            Event::Started => self.timeout_at = self.plan.timeout.map(|length| now + length),
+            Event::Started => self.timeout_at = self.plan.timeout.map(|timeout| now + timeout),
             Event::NotStarted(fault) => match fault.kind {
-                Unstarted::TooLate => self.end(Outcome::Unproven(fault.text), now),
-                _ => self.end(Outcome::NotStarted(fault), now),
+                Unstarted::TooLate => self.begin_release(Outcome::Unproven(fault.text), now),
+                _ => self.begin_release(Outcome::NotStarted(fault), now),
             },
             Event::JobStopped(by_terminal) => self.on_job_stopped(by_terminal, now, actions),
             // Somebody continued the job without dblock, which is stopped only
@@ -243,7 +243,7 @@ impl Supervisor {
             Event::JobEnded(ended) => self.ended = Some(ended),
             Event::JobLeft => self.on_leftovers(now, actions),
             Event::GuardExpired => {
-                self.lease.lose(Loss::Late(self.lease.last_error()));
+                self.lease.mark_lost(Loss::Late(self.lease.last_error()));
                 // Handle it now, or an exit in the same batch would look like a normal one.
                 if let Some(loss) = self.lease.check_for_loss(now).cloned() {
                     self.on_lease_lost(loss, now, actions);
@@ -277,7 +277,9 @@ impl Supervisor {
         self.was_asked_to_stop |= sig.asks_to_stop();
 
         match &mut self.phase {
-            RunPhase::Waiting if sig.ends_by_default() => self.end(Outcome::Interrupted(sig), now),
+            RunPhase::Waiting if sig.ends_by_default() => {
+                self.begin_release(Outcome::Interrupted(sig), now)
+            }
             // Confirm the lease before the job continues.
             RunPhase::Running | RunPhase::Stopping(_) if sig == Sig::Cont && self.suspended => {
                 self.lease.require_new_proof(now)
@@ -301,29 +303,29 @@ impl Supervisor {
                 }
             }
             // Let the signal cut the retries short, because a lease may last for days.
-            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.hurry(),
+            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.hurry_release(),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
         }
     }
 
     /// Returns whether a request to stop goes to the first process alone. If the lease was taken
     /// away, a successor may be running, so no process may go on with its work.
-    fn spares_the_rest(&self) -> bool {
+    fn stops_only_first_process(&self) -> bool {
         self.plan.kill_mode == KillMode::Mixed && self.ended.is_none() && !self.lease.is_taken()
     }
 
     fn forward_stop_signal(&mut self, sig: Sig) -> Action {
-        self.stop_first(sig).unwrap_or(Action::Forward(sig))
+        self.stop_first_action(sig).unwrap_or(Action::Forward(sig))
     }
 
     fn terminate(&mut self) -> Action {
-        self.stop_first(Sig::Term)
+        self.stop_first_action(Sig::Term)
             .unwrap_or(Action::Terminate(Scope::Tree))
     }
 
     /// Returns the request for the first process, or `None` if all processes have to get it.
-    fn stop_first(&mut self, sig: Sig) -> Option<Action> {
-        if self.spares_the_rest() {
+    fn stop_first_action(&mut self, sig: Sig) -> Option<Action> {
+        if self.stops_only_first_process() {
             self.signal_for_the_rest = Some(sig);
             Some(Action::StopFirst(sig))
         } else {
@@ -372,8 +374,8 @@ impl Supervisor {
         }
 
         // The lease's row is still ours, and is deleted at the end.
-        self.lease.lose(Loss::GuardDied);
-        self.stop_for(Loss::GuardDied, now, now, actions);
+        self.lease.mark_lost(Loss::GuardDied);
+        self.stop_for_loss(Loss::GuardDied, now, now, actions);
     }
 
     /// The lease is lost: stops the job before anybody else can be granted the key.
@@ -385,10 +387,10 @@ impl Supervisor {
         } else {
             lease_deadline.min(now + self.plan.kill_after)
         };
-        self.stop_for(loss, kill_at, now, actions);
+        self.stop_for_loss(loss, kill_at, now, actions);
     }
 
-    fn stop_for(&mut self, loss: Loss, kill_at: Tick, now: Tick, actions: &mut Vec<Action>) {
+    fn stop_for_loss(&mut self, loss: Loss, kill_at: Tick, now: Tick, actions: &mut Vec<Action>) {
         let kill_at = match &self.phase {
             RunPhase::Running => kill_at,
             RunPhase::Stopping(stop) if !self.is_stopping_for_loss() => kill_at.min(stop.kill_at),
@@ -447,11 +449,11 @@ impl Supervisor {
             }
             (Some(StopReason::Timeout), Some(ended)) => Outcome::Timeout(ended),
         };
-        self.end(outcome, now);
+        self.begin_release(outcome, now);
     }
 
     /// The job is over: releases the lease.
-    fn end(&mut self, outcome: Outcome, now: Tick) {
+    fn begin_release(&mut self, outcome: Outcome, now: Tick) {
         let is_lost = match outcome {
             // A revoked lease is released as after a normal end, because somebody waits for it.
             Outcome::Lost(Loss::Revoked(_), _) => false,
@@ -465,16 +467,16 @@ impl Supervisor {
             End::Dropped => End::Dropped,
         };
         let occasion = if is_lost {
-            Occasion::AfterLoss
+            ReleaseReason::AfterLoss
         } else {
-            Occasion::Voluntary
+            ReleaseReason::Voluntary
         };
         self.lease.begin_release(end, occasion, now);
 
         if self.must_be_recorded(&outcome) {
             self.lease.retry_until_expiry();
         } else if self.was_asked_to_stop {
-            self.lease.hurry();
+            self.lease.hurry_release();
         }
         self.phase = RunPhase::Over(outcome);
     }
@@ -491,7 +493,7 @@ impl Supervisor {
     /// Appends the actions whose deadlines have passed.
     fn check_deadlines(&mut self, now: Tick, actions: &mut Vec<Action>) {
         match &self.phase {
-            RunPhase::Waiting => self.start_if_proven(now, actions),
+            RunPhase::Waiting => self.start_if_lease_proven(now, actions),
             RunPhase::Running | RunPhase::Stopping(_) => self.check_job_deadlines(now, actions),
             RunPhase::Over(_) | RunPhase::Done => {}
         }
@@ -500,7 +502,7 @@ impl Supervisor {
         self.finish(now, actions);
     }
 
-    fn start_if_proven(&mut self, now: Tick, actions: &mut Vec<Action>) {
+    fn start_if_lease_proven(&mut self, now: Tick, actions: &mut Vec<Action>) {
         if let Some(why) = self.lease.reject_if_unproven(now) {
             self.phase = RunPhase::Over(Outcome::Unproven(why.to_owned()));
         } else if !self.lease.is_being_proven() {
@@ -522,7 +524,7 @@ impl Supervisor {
 
         // With `KillMode::Mixed`, the other processes get the request to stop once the first one
         // has exited, or the lease was taken away.
-        if !self.spares_the_rest()
+        if !self.stops_only_first_process()
             && let Some(sig) = self.signal_for_the_rest.take()
         {
             actions.push(Action::Forward(sig));
@@ -565,9 +567,9 @@ impl Supervisor {
         let is_first_kill = killing_since == now;
         let is_stuck = now - killing_since >= ABANDON_AFTER;
         let interval = if is_stuck {
-            KILL_AGAIN_WHEN_STUCK
+            KILL_INTERVAL_WHEN_STUCK
         } else {
-            KILL_AGAIN
+            KILL_INTERVAL
         };
         stopping.kill_at = now + interval;
 

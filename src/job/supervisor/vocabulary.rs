@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::job::outcome::{Accepted, Outcome, StartFault};
+use crate::job::outcome::{AcceptedStatuses, Outcome, StartFault};
 use crate::lease::Loss;
 use crate::lease::call::Reply;
 use crate::lease::hold::LeasePlan;
@@ -129,7 +129,7 @@ pub(crate) struct RunPlan {
     /// What to do with the processes that the job leaves behind.
     pub(crate) leftovers: Leftovers,
     /// The non-zero exit statuses that count as a success.
-    pub(crate) accepted: Accepted,
+    pub(crate) accepted: AcceptedStatuses,
     /// Whether another host repeats a success that the store has not recorded.
     pub(crate) runs_once: bool,
 }

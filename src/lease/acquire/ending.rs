@@ -15,8 +15,8 @@
 use std::time::Duration;
 
 use super::{
-    AbortReason, Acquisition, Activity, Cleanup, FINAL_WAIT, NextCall, Refusal, Step, WaitLimit,
-    backoff,
+    AbortReason, Acquisition, Activity, Cleanup, EXTRA_CALL_TIME, NextCall, Refusal, Step,
+    WaitLimit, backoff,
 };
 use crate::lease::REFUSAL_PATIENCE;
 use crate::lease::call::{Call, Reply};
@@ -32,20 +32,20 @@ const CLEANUP_RETRIES: u32 = 3;
 impl Acquisition {
     /// Returns when to cancel a call that is made now, and may `sleep` in the key's queue.
     pub(super) fn call_deadline(&self, sleep: Duration, now: Tick) -> Option<Tick> {
-        let deadline = self.deadline()?;
+        let deadline = self.retry_deadline()?;
         if self.store_contact.has_responded() || self.wanted.outwaits_outage {
             // The call gets enough time to succeed, even if it is made just before the deadline.
-            Some((deadline + FINAL_WAIT).max(now + sleep + self.time_for_a_call()))
+            Some((deadline + EXTRA_CALL_TIME).max(now + sleep + self.call_timeout()))
         } else {
             // Until the store responds, all calls share one `--connect-timeout`. The pauses between
             // them do not count towards it.
-            Some((deadline + self.store_contact.paused()).max(now))
+            Some((deadline + self.store_contact.total_pause()).max(now))
         }
     }
 
     /// Returns how long one call may take, including a login.
-    fn time_for_a_call(&self) -> Duration {
-        self.wanted.connect_timeout + FINAL_WAIT
+    fn call_timeout(&self) -> Duration {
+        self.wanted.connect_timeout + EXTRA_CALL_TIME
     }
 
     /// Returns until when failed calls are retried.
@@ -54,25 +54,25 @@ impl Acquisition {
     /// with `--wait` retries for its whole wait. With `outwaits_outage`, the caller does so even
     /// without a response: that is for services, and for scheduled jobs, which nothing would
     /// restart.
-    pub(super) fn deadline(&self) -> Option<Tick> {
-        let first_contact = self.wanted.connect_timeout;
-        let contact_ends = self.first_call_at + first_contact;
+    pub(super) fn retry_deadline(&self) -> Option<Tick> {
+        let connect_timeout = self.wanted.connect_timeout;
+        let first_response_deadline = self.first_call_at + connect_timeout;
         let end = match self.wanted.wait_limit {
-            WaitLimit::For(length) if self.wanted.outwaits_outage => {
-                contact_ends.max(self.started + length)
+            WaitLimit::For(wait) if self.wanted.outwaits_outage => {
+                first_response_deadline.max(self.started + wait)
             }
-            WaitLimit::For(length) if self.store_contact.has_responded() => self.started + length,
+            WaitLimit::For(wait) if self.store_contact.has_responded() => self.started + wait,
             WaitLimit::Forever
                 if self.store_contact.has_responded() || self.wanted.outwaits_outage =>
             {
                 return None;
             }
-            _ => contact_ends,
+            _ => first_response_deadline,
         };
 
         // Leave time to connect after a restarted Redis has begun to grant again.
-        Some(match self.key.settled_at() {
-            Some(settled_at) => end.max(settled_at + first_contact),
+        Some(match self.key.grants_resume_at() {
+            Some(grants_resume_at) => end.max(grants_resume_at + connect_timeout),
             None => end,
         })
     }
@@ -81,18 +81,20 @@ impl Acquisition {
     /// it outwaits a restarted Redis that is still settling. Such a server extends the wait at most
     /// once.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
-        let end = self.own_wait_ends_at()?;
-        Some(match self.key.settled_at() {
-            Some(settled_at) if self.settling().is_some() => end.max(settled_at),
+        let end = self.requested_wait_ends_at()?;
+        Some(match self.key.grants_resume_at() {
+            Some(grants_resume_at) if self.settling_time_left().is_some() => {
+                end.max(grants_resume_at)
+            }
             _ => end,
         })
     }
 
     /// Returns the end of the wait that the caller has asked for, without any extension.
-    pub(super) fn own_wait_ends_at(&self) -> Option<Tick> {
+    pub(super) fn requested_wait_ends_at(&self) -> Option<Tick> {
         match self.wanted.wait_limit {
             WaitLimit::None => Some(self.started),
-            WaitLimit::For(length) => Some(self.started + length),
+            WaitLimit::For(wait) => Some(self.started + wait),
             WaitLimit::Forever => None,
         }
     }
@@ -100,57 +102,57 @@ impl Acquisition {
     /// Returns how much longer a restarted Redis is settling: it grants nothing until the leases
     /// that it may have lost have expired. Returns `None` if it is not settling, or if an operator
     /// has blocked the key.
-    pub(crate) fn settling(&self) -> Option<Duration> {
-        self.key.settling()
+    pub(crate) fn settling_time_left(&self) -> Option<Duration> {
+        self.key.settling_time_left()
     }
 
-    pub(super) fn is_over(&self, now: Tick) -> bool {
+    pub(super) fn is_wait_over(&self, now: Tick) -> bool {
         self.wait_ends_at().is_some_and(|end| now >= end)
     }
 
     /// Handles a failed call: pauses before a retry, or gives up if the error is fatal or the time
     /// for retries is over.
-    pub(super) fn failed(&mut self, error: StoreError, now: Tick) -> Step {
+    pub(super) fn on_store_error(&mut self, error: StoreError, now: Tick) -> Step {
         if self.aborted.is_some() {
-            self.store_contact.failed_after_cancel(error);
-            return self.give_up(now);
+            self.store_contact.note_failure_after_cancel(error);
+            return self.end_after_abort(now);
         }
 
         match error {
-            StoreError::Transient(_) => self.store_contact.responded(),
-            StoreError::Denied(_) => self.store_contact.refused(now),
+            StoreError::Transient(_) => self.store_contact.note_response(),
+            StoreError::Denied(_) => self.store_contact.note_denial(now),
             _ => {}
         }
         let is_too_late = self
-            .deadline_for(&error)
+            .retry_deadline_for(&error)
             .is_some_and(|moment| now >= moment);
         if self.is_fatal(&error) || is_too_late {
-            return self.end(self.failure(error), now);
+            return self.clean_up_and_end(self.refusal_for_error(error), now);
         }
 
         self.stray_rows.forget_oldest();
         self.retries.reset_count();
         let is_refused_login =
             matches!(error, StoreError::Denied(_)) && !phrases::is_failed_password_command(&error);
-        let mut failures = self.store_contact.failed(error, now);
+        let mut failures = self.store_contact.note_failure(error, now);
 
         if is_refused_login {
             // Retry about once a second. Each attempt reads the password again, and the server gets
             // it only if it differs from the one that was refused.
-            return self.pause(backoff::FAILURES_TO_A_SECOND, now);
+            return self.pause_before_retry(backoff::FAILURES_FOR_ONE_SECOND_DELAY, now);
         }
         // A scheduled job backs off longer, because the dblock processes that cron has started in
         // the same second may have used up the server's connections. But if it may have left a row
         // behind, it must come back soon to remove that.
         if self.wanted.scheduled_start.is_some() && !self.stray_rows.has_own() {
-            failures = failures.saturating_add(backoff::FAILURES_TO_A_SECOND);
+            failures = failures.saturating_add(backoff::FAILURES_FOR_ONE_SECOND_DELAY);
         }
-        self.pause(failures, now)
+        self.pause_before_retry(failures, now)
     }
 
     /// Returns the latest error and how long the store has been failing, during the pause before a
     /// retry. No call is in flight then, so the caller has time to notify somebody.
-    pub(crate) fn outage(&self, now: Tick) -> Option<(&StoreError, Duration)> {
+    pub(crate) fn current_outage(&self, now: Tick) -> Option<(&StoreError, Duration)> {
         if !self.is_pausing() {
             return None;
         }
@@ -177,25 +179,27 @@ impl Acquisition {
             // scheduled job whose `password-command` has failed: nothing would start that job
             // again.
             StoreError::Denied(_) => {
-                let has_no_second_chance = self.wanted.scheduled_start.is_some()
+                let is_scheduled_without_password = self.wanted.scheduled_start.is_some()
                     && phrases::is_failed_password_command(error);
-                !(self.is_waiting() || self.stray_rows.has_own() || has_no_second_chance)
+                !(self.has_begun_waiting()
+                    || self.stray_rows.has_own()
+                    || is_scheduled_without_password)
             }
             other => !other.is_retryable(),
         }
     }
 
     /// Returns whether the acquisition has begun to wait: for the key, or for the store to recover.
-    fn is_waiting(&self) -> bool {
+    fn has_begun_waiting(&self) -> bool {
         let has_met_obstacle = self.store_contact.has_returned_rows()
             || self.store_contact.last_error().is_some()
-            || self.check_ins.before_attempt() == Some(Stage::Polling);
+            || self.check_ins.stage_before_attempt() == Some(Stage::Polling);
         has_met_obstacle && self.wanted.wait_limit != WaitLimit::None
     }
 
     /// Returns until when this error is retried. That is [`Self::retry_deadline`], except for a
     /// server that has always been read-only, and for a denied call.
-    fn deadline_for(&self, error: &StoreError) -> Option<Tick> {
+    fn retry_deadline_for(&self, error: &StoreError) -> Option<Tick> {
         let was_never_writable =
             matches!(error, StoreError::ReadOnly(_)) && !self.store_contact.has_returned_rows();
         // The URL may name a replica, and then waiting would never end.
@@ -204,18 +208,21 @@ impl Acquisition {
         }
 
         if matches!(error, StoreError::Denied(_))
-            && let Some(since) = self.store_contact.refused_since()
+            && let Some(since) = self.store_contact.denied_since()
         {
             let end = since + REFUSAL_PATIENCE;
-            return Some(self.deadline().map_or(end, |deadline| deadline.min(end)));
+            return Some(
+                self.retry_deadline()
+                    .map_or(end, |deadline| deadline.min(end)),
+            );
         }
 
-        self.deadline()
+        self.retry_deadline()
     }
 
     /// Pauses before the next attempt, for longer the more `failures` there have been in a row.
-    pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
-        let interval = backoff::after_failures(times, self.wanted.wait_limit);
+    pub(super) fn pause_before_retry(&mut self, failures: u32, now: Tick) -> Step {
+        let interval = backoff::retry_delay(failures, self.wanted.wait_limit);
         let pause = self.rng.jitter(interval);
         self.store_contact.note_pause(pause);
         self.activity = Activity::Pausing {
@@ -226,24 +233,24 @@ impl Acquisition {
     }
 
     /// Gives up after a call was cancelled, because of a signal or a timeout.
-    pub(super) fn give_up(&mut self, now: Tick) -> Step {
-        let refusal = self.no_answer();
-        self.end(refusal, now)
+    pub(super) fn end_after_abort(&mut self, now: Tick) -> Step {
+        let refusal = self.take_abort_refusal();
+        self.clean_up_and_end(refusal, now)
     }
 
     /// Returns the reason to report after a cancelled call: the signal, or else the store's last
     /// error, or else the timeout.
-    pub(super) fn no_answer(&mut self) -> Refusal {
+    pub(super) fn take_abort_refusal(&mut self) -> Refusal {
         if let Some(AbortReason::Signal(sig)) = self.aborted {
             return Refusal::Interrupted(sig);
         }
         if let Some(error) = self.store_contact.take_last_error() {
-            return self.failure(error);
+            return self.refusal_for_error(error);
         }
 
         let limit = humantime::format_duration(self.wanted.connect_timeout);
         let text = format!("no answer from the database within {limit}");
-        self.failure(StoreError::Unreachable(
+        self.refusal_for_error(StoreError::Unreachable(
             phrases::with_advice_for_slow_server(&text),
         ))
     }
@@ -251,7 +258,7 @@ impl Acquisition {
     /// Returns the refusal that reports `error`. If the store became unreachable while an
     /// unscheduled caller was in the queue, this drops the advice to raise `--connect-timeout`:
     /// `--wait` has limited the retries, so that would not have helped.
-    fn failure(&self, error: StoreError) -> Refusal {
+    fn refusal_for_error(&self, error: StoreError) -> Refusal {
         let has_waited = self.queue.id().is_some() && self.wanted.scheduled_start.is_none();
         match error {
             StoreError::Unreachable(text) if has_waited => {
@@ -264,7 +271,7 @@ impl Acquisition {
 
     /// Gives up with `refusal`, after removing our entry in the queue and any rows that earlier
     /// attempts may have left.
-    pub(super) fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
+    pub(super) fn clean_up_and_end(&mut self, refusal: Refusal, now: Tick) -> Step {
         let mut owners = self.stray_rows.take_own();
         if let Some(waiter) = self.queue.leave() {
             owners.push(waiter);
@@ -274,22 +281,22 @@ impl Acquisition {
             return Step::End(refusal);
         }
         let key = self.wanted.key.clone();
-        self.clean_up(Call::Forget(key, owners), refusal, now)
+        self.begin_cleanup(Call::Forget(key, owners), refusal, now)
     }
 
     /// Gives up, after releasing a grant that is not needed.
     pub(super) fn release_and_end(&mut self, grant: Grant, refusal: Refusal, now: Tick) -> Step {
-        self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
+        self.begin_cleanup(Call::Release(grant, End::Dropped, None), refusal, now)
     }
 
     /// Makes a `call` that cleans up, and keeps `refusal` until it is answered or times out.
-    fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
+    fn begin_cleanup(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
         let limit = match refusal {
             // Be brief: somebody is waiting for dblock to exit, or the store has already failed.
             Refusal::Interrupted(_) | Refusal::Failed(_) | Refusal::WaitEndedInOutage(_) => {
-                FINAL_WAIT
+                EXTRA_CALL_TIME
             }
-            _ => self.time_for_a_call(),
+            _ => self.call_timeout(),
         };
         self.activity = Activity::CleaningUp(Cleanup {
             give_up: now + limit,
@@ -301,7 +308,7 @@ impl Acquisition {
     }
 
     /// Handles the reply to a call that cleans up: repeats it, goes on to the next one, or ends.
-    pub(super) fn cleanup_answered(
+    pub(super) fn on_cleanup_reply(
         &mut self,
         mut cleanup: Cleanup,
         reply: &Reply,
@@ -320,7 +327,7 @@ impl Acquisition {
         match *cleanup.call {
             // The grant is dealt with. The entry in the queue and the rows of earlier attempts
             // remain.
-            Call::Release(..) => self.end(cleanup.refusal, now),
+            Call::Release(..) => self.clean_up_and_end(cleanup.refusal, now),
             _ => Step::End(cleanup.refusal),
         }
     }

@@ -14,7 +14,7 @@ impl Acquisition {
     /// record a success.
     pub(super) fn acquire_unless_marked(&mut self, slot: Option<u16>, now: Tick) -> Step {
         match self.wanted.condition {
-            Some(_) => self.confirm(Pending::Attempt(slot), now),
+            Some(_) => self.confirm_by_check_in(Pending::Attempt(slot), now),
             None => self.acquire(slot, now),
         }
     }
@@ -31,27 +31,27 @@ impl Acquisition {
             condition,
             setter,
         };
-        self.ask(Call::CheckMark(Box::new(check)), now)
+        self.call_store(Call::CheckMark(Box::new(check)), now)
     }
 
-    pub(super) fn mark_checked(&mut self, mark: Option<Box<Mark>>, now: Tick) -> Step {
+    pub(super) fn on_mark_checked(&mut self, mark: Option<Box<Mark>>, now: Tick) -> Step {
         if self.aborted.is_some() {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         }
 
         let pending = self.check_ins.take_pending();
         // A store that refuses every attempt may still answer the reads between them.
         if !matches!(pending, Some(Pending::Attempt(_))) {
-            self.store_contact.succeeded();
+            self.store_contact.note_success();
         }
         self.check_ins.allow_attempts();
 
         match (pending, mark) {
             (Some(Pending::Grant(grant, sent)), mark) => {
-                self.use_grant_unless(mark.map(Refusal::Marked), grant, sent, now)
+                self.use_or_release_grant(mark.map(Refusal::Marked), grant, sent, now)
             }
-            (_, Some(mark)) => self.end(Refusal::Marked(mark), now),
-            (Some(Pending::Rows(rows)), None) => self.end(Refusal::Busy(rows), now),
+            (_, Some(mark)) => self.clean_up_and_end(Refusal::Marked(mark), now),
+            (Some(Pending::Rows(rows)), None) => self.clean_up_and_end(Refusal::Busy(rows), now),
             (Some(Pending::Attempt(slot)), None) => self.acquire(slot, now),
             (None, None) => self.acquire(None, now),
         }

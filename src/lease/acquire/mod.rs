@@ -33,8 +33,8 @@ use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
 pub(crate) use rng::AcquireRng;
+pub(crate) use wanted::{AcquireParams, Refusal};
 pub use wanted::{Granted, WaitLimit};
-pub(crate) use wanted::{Refusal, Wanted};
 
 /// An input to the state machine.
 #[derive(Debug)]
@@ -63,12 +63,12 @@ pub(crate) enum Step {
 }
 
 /// Extra time for a call after a signal or a timeout: enough to receive a grant and release it.
-const FINAL_WAIT: Duration = Duration::from_secs(1);
+const EXTRA_CALL_TIME: Duration = Duration::from_secs(1);
 
 /// The state of a lock acquisition.
 #[derive(Clone, Debug, Hash)]
 pub struct Acquisition {
-    wanted: Wanted,
+    wanted: AcquireParams,
     started: Tick,
     /// Later than `started` if the caller had to wait for its turn.
     first_call_at: Tick,
@@ -139,13 +139,13 @@ enum NextCall {
 impl Acquisition {
     /// Returns the machine and its first step.
     #[cfg(test)]
-    pub(crate) fn begin(wanted: Wanted, rng: AcquireRng, now: Tick) -> (Self, Step) {
+    pub(crate) fn begin(wanted: AcquireParams, rng: AcquireRng, now: Tick) -> (Self, Step) {
         Self::begin_late(wanted, rng, now, now)
     }
 
     /// Returns the machine and its first step, for a caller that has been waiting since `started`.
     pub(crate) fn begin_late(
-        wanted: Wanted,
+        wanted: AcquireParams,
         rng: AcquireRng,
         started: Tick,
         now: Tick,
@@ -165,11 +165,11 @@ impl Acquisition {
             queue: QueueEntry::new(wanted.wait_limit != WaitLimit::None),
             retries: Retries::default(),
             stray_rows: StrayRows::default(),
-            check_ins: CheckIns::new(wanted.may_be_served()),
+            check_ins: CheckIns::new(wanted.may_become_needless()),
             wanted,
         };
 
-        let step = machine.start_over(now);
+        let step = machine.check_in_or_acquire(now);
         (machine, step)
     }
 
@@ -239,13 +239,13 @@ impl Acquisition {
         let mut steps = Vec::new();
         for event in events {
             let step = match event {
-                AcquireEvent::Signal(sig) => self.signal(sig, now),
+                AcquireEvent::Signal(sig) => self.on_signal(sig, now),
                 AcquireEvent::Answer(sent, reply) => {
                     // The call is over, so a cancellation would hit the next one.
                     steps.retain(|step| !matches!(step, Step::Cancel));
-                    self.answer(sent, reply, now)
+                    self.on_reply(sent, reply, now)
                 }
-                AcquireEvent::Timer => self.timer(now),
+                AcquireEvent::Timer => self.on_timer(now),
             };
 
             let is_final = matches!(step, Step::Granted(_) | Step::End(_));
@@ -258,7 +258,7 @@ impl Acquisition {
     }
 
     /// Handles an answer to a call that was sent at `sent`.
-    fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Step {
+    fn on_reply(&mut self, sent: Tick, reply: Reply, now: Tick) -> Step {
         let purpose = match &mut self.activity {
             Activity::Asking { purpose, .. } => std::mem::take(purpose),
             Activity::Pausing { .. } => Purpose::Other,
@@ -271,41 +271,41 @@ impl Acquisition {
                     self.stray_rows.add_own(owner.clone());
                 }
                 let rows = std::mem::take(rows);
-                return self.withdrawn(rows, now);
+                return self.on_grant_withdrawn(rows, now);
             }
             Activity::CleaningUp(cleanup) => {
                 let cleanup = cleanup.clone();
-                return self.cleanup_answered(cleanup, &reply, now);
+                return self.on_cleanup_reply(cleanup, &reply, now);
             }
         };
 
         if matches!(purpose, Purpose::Intent)
             && matches!(reply, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_)))
         {
-            return self.intent_declared(now);
+            return self.on_intent_declared(now);
         }
         if let Reply::Acquired(_) | Reply::Looked(_) = reply {
             self.key.note_read(sent);
         }
 
         match reply {
-            Reply::Acquired(Ok(answer)) => self.attempt_answered(answer, sent, now),
-            Reply::Acquired(Err(error)) => self.attempt_failed(purpose, error, now),
+            Reply::Acquired(Ok(answer)) => self.on_attempt_answered(answer, sent, now),
+            Reply::Acquired(Err(error)) => self.on_attempt_failed(purpose, error, now),
             Reply::Looked(Ok(rows)) => self.handle_rows(rows, false, now),
-            Reply::Queued(Ok(step)) => self.stepped_in_queue(step, now),
+            Reply::Queued(Ok(step)) => self.on_queue_step(step, now),
             Reply::Queued(Err(error)) => {
                 // An attempt comes next, so that a broken queue keeps nobody from a free key.
                 self.queue.yield_again();
-                self.failed(error, now)
+                self.on_store_error(error, now)
             }
-            Reply::Waited(Ok(waited)) => self.waited(waited, now),
-            Reply::CheckedIn(Ok(schedule)) => self.checked_in(*schedule, now),
-            Reply::MarkChecked(Ok(mark)) => self.mark_checked(mark, now),
+            Reply::Waited(Ok(waited)) => self.on_wait_ended(waited, now),
+            Reply::CheckedIn(Ok(schedule)) => self.on_checked_in(*schedule, now),
+            Reply::MarkChecked(Ok(mark)) => self.on_mark_checked(mark, now),
             Reply::Looked(Err(error))
             | Reply::Waited(Err(error))
             | Reply::CheckedIn(Err(error))
             | Reply::MarkChecked(Err(error))
-            | Reply::Renewed(Err(error)) => self.failed(error, now),
+            | Reply::Renewed(Err(error)) => self.on_store_error(error, now),
             Reply::Gone => Step::End(Refusal::ThreadDied),
             Reply::Renewed(Ok(_))
             | Reply::Released(_)
@@ -317,23 +317,23 @@ impl Acquisition {
         }
     }
 
-    fn attempt_answered(&mut self, answer: Acquired, sent: Tick, now: Tick) -> Step {
+    fn on_attempt_answered(&mut self, answer: Acquired, sent: Tick, now: Tick) -> Step {
         match answer {
             Acquired::Granted(grant) if self.aborted.is_some() => {
-                let refusal = self.no_answer();
+                let refusal = self.take_abort_refusal();
                 self.release_and_end(grant, refusal, now)
             }
             // The attempt has only cleared an expired lease.
-            Acquired::Granted(grant) if !self.wanted.covers(grant.slot) => {
-                self.withdraw(grant, Vec::new())
+            Acquired::Granted(grant) if !self.wanted.allows_slot(grant.slot) => {
+                self.withdraw_grant(grant, Vec::new())
             }
-            Acquired::Granted(grant) if self.wanted.may_be_served() => {
+            Acquired::Granted(grant) if self.wanted.may_become_needless() => {
                 // Until the check-in has confirmed the grant, every exit path must remove it.
                 self.stray_rows.add_own(grant.owner.clone());
-                self.confirm(Pending::Grant(grant, sent), now)
+                self.confirm_by_check_in(Pending::Grant(grant, sent), now)
             }
-            Acquired::Granted(grant) => self.granted(grant, sent, now),
-            Acquired::Contested(grant, rows) => self.withdraw(grant, rows),
+            Acquired::Granted(grant) => self.on_granted(grant, sent, now),
+            Acquired::Contested(grant, rows) => self.withdraw_grant(grant, rows),
             Acquired::Queued(rows) => {
                 self.queue.stop_yielding();
                 self.handle_rows(rows, true, now)
@@ -342,7 +342,7 @@ impl Acquisition {
         }
     }
 
-    fn attempt_failed(&mut self, purpose: Purpose, error: StoreError, now: Tick) -> Step {
+    fn on_attempt_failed(&mut self, purpose: Purpose, error: StoreError, now: Tick) -> Step {
         if let Purpose::Attempt(owner) = purpose
             && error.outcome_unknown()
         {
@@ -350,24 +350,24 @@ impl Acquisition {
         }
         // A takeover that has failed, perhaps behind a fence, has to be repeated.
         self.retries.forget_takeover();
-        self.failed(error, now)
+        self.on_store_error(error, now)
     }
 
     /// Releases a grant that must not be used. `rows` are the key's rows right after it.
-    fn withdraw(&mut self, grant: Grant, mut rows: Vec<Holder>) -> Step {
+    fn withdraw_grant(&mut self, grant: Grant, mut rows: Vec<Holder>) -> Step {
         let owner = grant.owner.clone();
         rows.retain(|row| row.grant.owner != owner);
         self.activity = Activity::Releasing { owner, rows };
         Step::Ask(Call::Release(grant, End::Dropped, None))
     }
 
-    fn granted(&mut self, grant: Grant, sent: Tick, now: Tick) -> Step {
+    fn on_granted(&mut self, grant: Grant, sent: Tick, now: Tick) -> Step {
         // Too little time is left to confirm the lease. That may be due to a pause or a slow
         // login, so a second attempt is worth it.
         let is_stale = now - sent >= self.wanted.ttl.get() * 3 / 4;
         if is_stale && !self.retries.had_stale_grant() {
             self.retries.note_stale_grant();
-            self.store_contact.responded();
+            self.store_contact.note_response();
             self.queue.stop_yielding();
             self.stray_rows.add_own(grant.owner);
             return self.acquire(Some(grant.slot), now);
@@ -381,21 +381,23 @@ impl Acquisition {
         })
     }
 
-    fn timer(&mut self, now: Tick) -> Step {
+    fn on_timer(&mut self, now: Tick) -> Step {
         if self.wake_at().is_none_or(|moment| now < moment) {
             return Step::Wait;
         }
 
         match &mut self.activity {
             Activity::Pausing { then, .. } => match *then {
-                NextCall::Look => self.look(now),
+                NextCall::Look => self.read_rows(now),
                 NextCall::Queue => self.wait_in_queue(now),
-                NextCall::Acquire => self.start_over(now),
+                NextCall::Acquire => self.check_in_or_acquire(now),
             },
             // The call was cancelled already, and its extra time is over too.
-            Activity::Asking { .. } if self.aborted.is_some() => Step::End(self.no_answer()),
+            Activity::Asking { .. } if self.aborted.is_some() => {
+                Step::End(self.take_abort_refusal())
+            }
             Activity::Asking { give_up, .. } => {
-                *give_up = Some(now + FINAL_WAIT);
+                *give_up = Some(now + EXTRA_CALL_TIME);
                 self.aborted = Some(AbortReason::Timeout);
                 Step::Cancel
             }
@@ -404,11 +406,11 @@ impl Acquisition {
         }
     }
 
-    fn signal(&mut self, sig: Sig, now: Tick) -> Step {
+    fn on_signal(&mut self, sig: Sig, now: Tick) -> Step {
         match &mut self.activity {
-            Activity::Pausing { .. } => self.end(Refusal::Interrupted(sig), now),
+            Activity::Pausing { .. } => self.clean_up_and_end(Refusal::Interrupted(sig), now),
             Activity::Asking { give_up, .. } => {
-                let soon = now + FINAL_WAIT;
+                let soon = now + EXTRA_CALL_TIME;
                 if give_up.is_none_or(|moment| moment > soon) {
                     *give_up = Some(soon);
                 }
@@ -426,7 +428,7 @@ impl Acquisition {
                 Step::Wait
             }
             Activity::CleaningUp(cleanup) => {
-                cleanup.give_up = cleanup.give_up.min(now + FINAL_WAIT);
+                cleanup.give_up = cleanup.give_up.min(now + EXTRA_CALL_TIME);
                 Step::Wait
             }
         }
@@ -434,8 +436,11 @@ impl Acquisition {
 
     /// Tries this slot, or a random one.
     fn acquire(&mut self, slot: Option<u16>, now: Tick) -> Step {
-        let slot = slot.unwrap_or_else(|| self.rng.any_slot(&self.wanted, self.queue.reserved()));
-        let mut owner = self.rng.owner();
+        let slot = slot.unwrap_or_else(|| {
+            self.rng
+                .pick_any_slot(&self.wanted, self.queue.reserved_slots())
+        });
+        let mut owner = self.rng.new_owner();
         if let Some(limit) = self.wanted.time_limit {
             owner = owner.with_time_limit(limit);
         }
@@ -444,7 +449,7 @@ impl Acquisition {
 
         let mut terms = self.wanted.terms;
         if let Some(start) = &self.wanted.scheduled_start {
-            terms.once_per = Some(start.success_lasts(now - self.started));
+            terms.once_per = Some(start.done_row_lifetime(now - self.started));
         }
         let request = Request {
             key: self.wanted.key.clone(),
@@ -453,20 +458,20 @@ impl Acquisition {
             terms,
             owner,
             former: self.stray_rows.all(),
-            yields: self.queue.yields(),
+            yields: self.queue.yields_to_earlier_waiters(),
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
         };
 
         let purpose = Purpose::Attempt(request.owner.clone());
-        self.ask_for(purpose, Call::Acquire(request), now)
+        self.call_store_for(purpose, Call::Acquire(request), now)
     }
 
-    fn ask(&mut self, call: Call, now: Tick) -> Step {
-        self.ask_for(Purpose::Other, call, now)
+    fn call_store(&mut self, call: Call, now: Tick) -> Step {
+        self.call_store_for(Purpose::Other, call, now)
     }
 
-    fn ask_for(&mut self, purpose: Purpose, call: Call, now: Tick) -> Step {
+    fn call_store_for(&mut self, purpose: Purpose, call: Call, now: Tick) -> Step {
         let sleep = match call {
             Call::Wait(.., limit) => limit,
             _ => Duration::ZERO,
@@ -476,12 +481,12 @@ impl Acquisition {
         Step::Ask(call)
     }
 
-    fn look(&mut self, now: Tick) -> Step {
-        self.ask(Call::Look(self.wanted.key.clone()), now)
+    fn read_rows(&mut self, now: Tick) -> Step {
+        self.call_store(Call::Look(self.wanted.key.clone()), now)
     }
 
     /// Returns how long we had been waiting when the key's rows were last requested.
-    fn waited_before_rows(&self) -> Duration {
+    fn time_waited_at_last_read(&self) -> Duration {
         self.key.read_at() - self.started
     }
 

@@ -13,9 +13,10 @@ impl Acquisition {
     /// Waits in the store's queue until the next deadline.
     pub(super) fn wait_in_queue(&mut self, now: Tick) -> Step {
         self.queue.stop_yielding();
-        let waiter = self.waiter(now);
+        let waiter = self.join_queue(now);
 
-        let mut limit = backoff::in_queue(self.queue.place(), self.key.next_expiry());
+        let mut limit =
+            backoff::queue_sleep_limit(self.queue.place(), self.key.time_to_next_expiry());
         if let Some(end) = self.wait_ends_at() {
             limit = limit.min(end - now);
         }
@@ -23,7 +24,7 @@ impl Acquisition {
             limit = Duration::ZERO;
         }
 
-        self.ask(Call::Wait(waiter, limit), now)
+        self.call_store(Call::Wait(waiter, limit), now)
     }
 
     /// Makes the waiter ask for its place in the queue before it first sleeps there, at the cost of
@@ -38,13 +39,13 @@ impl Acquisition {
     }
 
     /// Returns the entry in the queue, which is removed when the acquisition ends.
-    pub(super) fn waiter(&mut self, now: Tick) -> Waiter {
+    pub(super) fn join_queue(&mut self, now: Tick) -> Waiter {
         let claimant = &self.wanted.claimant;
         self.queue.join(|| Waiter {
             id: self
                 .rng
-                .owner()
-                .inside(&self.wanted.outers)
+                .new_owner()
+                .with_enclosing_leases(&self.wanted.outers)
                 .with_demand(self.wanted.demand()),
             key: self.wanted.key.clone(),
             host: claimant.host.clone(),
@@ -55,20 +56,22 @@ impl Acquisition {
     }
 
     /// Goes on after a step in a queue that keeps the order.
-    pub(super) fn stepped_in_queue(&mut self, step: QueueStep, now: Tick) -> Step {
+    pub(super) fn on_queue_step(&mut self, step: QueueStep, now: Tick) -> Step {
         if self.aborted.is_some() {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         }
 
         let (rows, may_try) = match step {
-            QueueStep::Pause(length) => return self.pause_in_queue(length, NextCall::Queue, now),
+            QueueStep::Pause(interval) => {
+                return self.pause_in_queue(interval, NextCall::Queue, now);
+            }
             QueueStep::Looked {
                 rows,
                 place,
                 may_try,
                 reserved,
             } => {
-                self.queue.set_reserved(reserved);
+                self.queue.set_reserved_slots(reserved);
                 self.queue.note_place(place);
                 (rows, may_try)
             }
@@ -78,33 +81,33 @@ impl Acquisition {
         }
 
         // A run that has stayed only because the server was settling has no time to wait for others.
-        let has_time = self.own_wait_ends_at().is_none_or(|end| now < end);
+        let has_time = self.requested_wait_ends_at().is_none_or(|end| now < end);
         let defers = !may_try && has_time;
-        self.queue.set_defers(defers);
+        self.queue.set_leaves_free_slot_to_others(defers);
         self.key.note_read(now);
         self.handle_rows(rows, defers, now)
     }
 
     /// Goes on after a wait at a store that keeps no order.
-    pub(super) fn waited(&mut self, waited: Waited, now: Tick) -> Step {
+    pub(super) fn on_wait_ended(&mut self, waited: Waited, now: Tick) -> Step {
         self.store_contact.reset_backoff();
         let was_only_for_place = self.queue.needs_place();
         self.queue.note_place(waited.place);
 
         if self.aborted.is_some() {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         }
         if self.queue.has_intent() {
             return self.poll_shared_holders(now);
         }
 
         let then = match waited.turn {
-            Turn::Look => return self.look(now),
-            Turn::NoQueue if was_only_for_place => return self.look(now),
+            Turn::Look => return self.read_rows(now),
+            Turn::NoQueue if was_only_for_place => return self.read_rows(now),
             Turn::First | Turn::NoQueue => NextCall::Look,
             Turn::Far => NextCall::Queue,
         };
-        let interval = backoff::while_busy(waited, self.queue.polls());
+        let interval = backoff::busy_poll_interval(waited, self.queue.poll_count());
         self.pause_in_queue(interval, then, now)
     }
 
@@ -115,7 +118,7 @@ impl Acquisition {
         let mut pause = self.rng.jitter(interval);
         // A waiter behind others leaves it to them to notice an expiry.
         let is_behind = stays_in_queue && self.queue.place().is_some_and(|place| place.ahead > 0);
-        if !is_behind && let Some(next_expiry) = self.key.next_expiry() {
+        if !is_behind && let Some(next_expiry) = self.key.time_to_next_expiry() {
             pause = pause.min(next_expiry + Duration::from_millis(1));
         }
 
@@ -142,8 +145,8 @@ impl Acquisition {
     }
 
     /// Ends the pause of a waiter, because the queue has moved.
-    pub(crate) fn move_up(&mut self, now: Tick) {
-        if self.pausing_waiter().is_some() && !self.is_over(now) {
+    pub(crate) fn wake_in_queue(&mut self, now: Tick) {
+        if self.pausing_waiter().is_some() && !self.is_wait_over(now) {
             self.activity = Activity::Pausing {
                 until: now,
                 then: NextCall::Queue,

@@ -3,7 +3,7 @@
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-use super::Wanted;
+use super::AcquireParams;
 use crate::lock::{Holder, Owner};
 
 /// The least number of free slots among which a shared holder chooses.
@@ -29,7 +29,7 @@ impl AcquireRng {
     }
 
     /// Returns a new owner id. The bits that are fixed in a UUID seed are fixed in an id anyway.
-    pub(super) fn owner(&mut self) -> Owner {
+    pub(super) fn new_owner(&mut self) -> Owner {
         Owner::from_random((self.seed ^ self.random.u128(..)).to_be_bytes())
     }
 
@@ -39,21 +39,21 @@ impl AcquireRng {
     }
 
     /// Picks a slot without knowing the rows, at random so that concurrent hosts spread out.
-    pub(super) fn any_slot(&mut self, wanted: &Wanted, reserved: &[u16]) -> u16 {
-        self.free_slot(wanted, &[], reserved).unwrap_or(0)
+    pub(super) fn pick_any_slot(&mut self, wanted: &AcquireParams, reserved: &[u16]) -> u16 {
+        self.pick_free_slot(wanted, &[], reserved).unwrap_or(0)
     }
 
     /// Returns one of the wanted slots that are not taken. It is a `reserved` one only if no other
     /// is free.
-    pub(super) fn free_slot(
+    pub(super) fn pick_free_slot(
         &mut self,
-        wanted: &Wanted,
+        wanted: &AcquireParams,
         taken: &[Holder],
         reserved: &[u16],
     ) -> Option<u16> {
         let all = match wanted.slot {
             Some(slot) => slot..slot + 1,
-            None => wanted.terms.range(),
+            None => wanted.terms.slot_range(),
         };
         let free = all.filter(|slot| !taken.iter().any(|row| row.grant.slot == *slot));
 
@@ -83,12 +83,12 @@ mod tests {
 
     #[test]
     fn owner_ids_depend_on_more_than_the_generator() {
-        let first = |seed| AcquireRng::with_seed(seed).owner();
+        let first = |seed| AcquireRng::with_seed(seed).new_owner();
         assert_eq!(first(7), first(7));
         assert_ne!(first(7), first(7 | 1 << 127));
         assert_ne!(
-            AcquireRng::from_system().owner(),
-            AcquireRng::from_system().owner()
+            AcquireRng::from_system().new_owner(),
+            AcquireRng::from_system().new_owner()
         );
     }
 }

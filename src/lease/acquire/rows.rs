@@ -1,7 +1,7 @@
 //! What a key's rows mean for the acquisition: try again, wait, or give up.
 
 use super::parts::Pending;
-use super::{Acquisition, FINAL_WAIT, Refusal, Step, WaitLimit};
+use super::{Acquisition, EXTRA_CALL_TIME, Refusal, Step, WaitLimit};
 use crate::lock::{Grant, Holder, State, Terms};
 use crate::system::clock::Tick;
 
@@ -24,10 +24,10 @@ impl Acquisition {
         others_first: bool,
         now: Tick,
     ) -> Step {
-        self.store_contact.returned_rows();
+        self.store_contact.note_rows_returned();
         self.stray_rows.find_own_in(&rows);
         if self.aborted.is_some() {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         }
 
         let terms = self.wanted.terms;
@@ -44,22 +44,23 @@ impl Acquisition {
             .iter()
             .any(|row| has_other_slot_count(row, &terms))
         {
-            return self.end(Refusal::SlotsDiffer(obstacles), now);
+            return self.clean_up_and_end(Refusal::SlotsDiffer(obstacles), now);
         }
         // Never wait out a success: the work would be repeated.
         if obstacles.iter().any(|row| row.state == State::Done) {
-            return self.refused_by(obstacles, now);
+            return self.end_as_busy(obstacles, now);
         }
 
         let is_closed = obstacles.iter().any(|row| closes_key(row, &terms));
-        let reserved = self.queue.reserved();
-        let empty_slot = self.rng.free_slot(&self.wanted, &obstacles, reserved);
+        let reserved = self.queue.reserved_slots();
+        let empty_slot = self.rng.pick_free_slot(&self.wanted, &obstacles, reserved);
         let free_slot = if is_closed { None } else { empty_slot };
         // Somebody else may have been quicker to take the slot that the queue had left for us.
         let others_first = others_first || free_slot.is_some_and(|slot| reserved.contains(&slot));
         // The next attempt removes what an earlier one has left. Until then, no waiter can get that slot.
         let is_in_own_way = obstacles.iter().any(|row| self.stray_rows.is_own(row));
-        let must_yield = others_first && !self.is_over(now) && intent.is_none() && !is_in_own_way;
+        let must_yield =
+            others_first && !self.is_wait_over(now) && intent.is_none() && !is_in_own_way;
         if (free_slot.is_some() || is_in_own_way) && !must_yield {
             return self.try_again(free_slot, expired, obstacles, now);
         }
@@ -67,9 +68,9 @@ impl Acquisition {
         self.retries.reset_count();
         self.retries.forget_takeover();
         self.note_obstacles(obstacles, is_closed, now);
-        if self.is_over(now) {
+        if self.is_wait_over(now) {
             let holders = self.key.take_holders();
-            return self.refused_by(holders, now);
+            return self.end_as_busy(holders, now);
         }
 
         self.queue.count_poll();
@@ -98,17 +99,18 @@ impl Acquisition {
 
         // Only the next attempt removes a row of our own, so that is worth one more.
         let is_in_own_way = obstacles.iter().any(|row| self.stray_rows.is_own(row));
-        let allowed = self.retries.allowed_at_once(&self.wanted.terms) + u32::from(is_in_own_way);
+        let allowed =
+            self.retries.attempts_without_pause(&self.wanted.terms) + u32::from(is_in_own_way);
         let refusals = self.retries.count_refusal();
         if refusals <= allowed {
             return self.acquire_unless_marked(free_slot, now);
         }
-        if self.deadline().is_some_and(|moment| now >= moment) {
-            return self.end(Refusal::Busy(obstacles), now);
+        if self.retry_deadline().is_some_and(|moment| now >= moment) {
+            return self.clean_up_and_end(Refusal::Busy(obstacles), now);
         }
 
         self.retries.forget_takeover();
-        self.pause(refusals, now)
+        self.pause_before_retry(refusals, now)
     }
 
     /// Remembers the rows that we have to wait for, and adapts the length of the wait to them.
@@ -119,11 +121,13 @@ impl Acquisition {
             obstacles.retain(|row| closes_key(row, &terms) || row.grant.slot == slot);
         }
 
-        let waited = self.waited_before_rows();
+        let waited = self.time_waited_at_last_read();
         if let Some(start) = &self.wanted.scheduled_start
-            && let Some(run) = obstacles.iter().find(|row| start.is_run_by(row, waited))
+            && let Some(run) = obstacles
+                .iter()
+                .find(|row| start.may_be_served_by(row, waited))
         {
-            self.wanted.wait_limit = WaitLimit::For(start.standby(run.ttl));
+            self.wanted.wait_limit = WaitLimit::For(start.standby_limit(run.ttl));
         }
 
         // A reader waits for the writer, and not for the other readers.
@@ -133,19 +137,20 @@ impl Acquisition {
         self.key.set_holders(obstacles, now);
 
         if self.wanted.outwaits_settling
-            && let Some(rest) = self.key.settling()
+            && let Some(rest) = self.key.settling_time_left()
         {
-            self.key.expect_settled_at(now + rest + FINAL_WAIT);
+            self.key
+                .expect_grants_to_resume_at(now + rest + EXTRA_CALL_TIME);
         }
     }
 
     /// Gives up because the key is busy. If another run can make this one needless, a check-in
     /// first finds out whether that has happened.
-    fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
-        if self.wanted.may_be_served() {
-            self.confirm(Pending::Rows(rows), now)
+    fn end_as_busy(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+        if self.wanted.may_become_needless() {
+            self.confirm_by_check_in(Pending::Rows(rows), now)
         } else {
-            self.end(Refusal::Busy(rows), now)
+            self.clean_up_and_end(Refusal::Busy(rows), now)
         }
     }
 }

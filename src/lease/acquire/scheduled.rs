@@ -39,22 +39,22 @@ impl Acquisition {
     }
 
     /// Makes the first call, or the first after a pause.
-    pub(super) fn start_over(&mut self, now: Tick) -> Step {
-        match self.check_ins.before_attempt() {
+    pub(super) fn check_in_or_acquire(&mut self, now: Tick) -> Step {
+        match self.check_ins.stage_before_attempt() {
             Some(stage) => self.check_in(stage, now),
             None => self.acquire_unless_marked(None, now),
         }
     }
 
     /// Checks an intermediate result against the schedule state or the mark.
-    pub(super) fn confirm(&mut self, pending: Pending, now: Tick) -> Step {
-        let stage = self.check_ins.hold_back(pending);
+    pub(super) fn confirm_by_check_in(&mut self, pending: Pending, now: Tick) -> Step {
+        let stage = self.check_ins.set_pending(pending);
         self.check_in(stage, now)
     }
 
     /// Ends the acquisition with a grant that a check-in has judged: with the lease, or with the
     /// `refusal` if the run is not needed.
-    pub(super) fn use_grant_unless(
+    pub(super) fn use_or_release_grant(
         &mut self,
         refusal: Option<Refusal>,
         grant: Grant,
@@ -63,7 +63,7 @@ impl Acquisition {
     ) -> Step {
         self.stray_rows.remove_own(&grant.owner);
         match refusal {
-            None => self.granted(grant, sent, now),
+            None => self.on_granted(grant, sent, now),
             Some(refusal) => self.release_and_end(grant, refusal, now),
         }
     }
@@ -82,15 +82,15 @@ impl Acquisition {
             waited: now - self.started,
             stage,
         };
-        self.ask(Call::CheckIn(Box::new(check_in)), now)
+        self.call_store(Call::CheckIn(Box::new(check_in)), now)
     }
 
-    pub(super) fn checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
+    pub(super) fn on_checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
         if self.aborted.is_some() {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         }
         let Some(answer) = schedule.answer.take() else {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         };
         let CheckedIn {
             start,
@@ -100,7 +100,7 @@ impl Acquisition {
             remarks,
         } = *answer;
 
-        if self.check_ins.before_attempt() == Some(Stage::Arriving) {
+        if self.check_ins.stage_before_attempt() == Some(Stage::Arriving) {
             let head_start = self
                 .scheduled_start()
                 .map(ScheduledStart::head_start_of_others)
@@ -111,7 +111,7 @@ impl Acquisition {
                 if let Some(waiting) = &mut self.wanted.scheduled_start {
                     waiting.admission.has_arrived = true;
                 }
-                self.store_contact.succeeded();
+                self.store_contact.note_success();
                 self.check_ins.note_remarks(remarks);
                 return self.pause_within_wait(until, NextCall::Acquire);
             }
@@ -119,15 +119,15 @@ impl Acquisition {
             self.wanted.wait_limit = WaitLimit::For(start.wait_limit());
         }
 
-        self.store_contact.succeeded();
+        self.store_contact.note_success();
         self.wanted.scheduled_start = Some(start.clone());
         self.check_ins.note_remarks(remarks);
 
         match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
-                self.end(Refusal::Skipped(skip_reason, holders), now)
+                self.clean_up_and_end(Refusal::Skipped(skip_reason, holders), now)
             }
-            (None, _) if polls && !self.is_over(now) => self.stand_by(&schedule, holders, now),
+            (None, _) if polls && !self.is_wait_over(now) => self.stand_by(&schedule, holders, now),
             (None | Some(Pending::Attempt(_)), _) => {
                 self.check_ins.allow_attempts();
                 // These successes are for earlier due times, and so no obstacle.
@@ -138,10 +138,10 @@ impl Acquisition {
             }
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
                 let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, Vec::new()));
-                self.use_grant_unless(refusal, grant, sent, now)
+                self.use_or_release_grant(refusal, grant, sent, now)
             }
             (Some(Pending::Rows(rows)), _) => {
-                let waited = self.waited_before_rows();
+                let waited = self.time_waited_at_last_read();
                 let skip_reason = schedule.job.skip_reason(&start, &rows, waited);
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
@@ -155,27 +155,27 @@ impl Acquisition {
         now: Tick,
     ) -> Step {
         if let Some(skip_reason) = skip_reason {
-            return self.end(Refusal::Skipped(skip_reason, rows), now);
+            return self.clean_up_and_end(Refusal::Skipped(skip_reason, rows), now);
         }
         let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
-            return self.end(Refusal::Busy(rows), now);
+            return self.clean_up_and_end(Refusal::Busy(rows), now);
         };
         self.stray_rows.add_outdated(success);
-        self.handle_rows(rows, self.queue.defers(), now)
+        self.handle_rows(rows, self.queue.leaves_free_slot_to_others(), now)
     }
 
     /// Pauses outside the queue, which has enough hosts to take over.
     fn stand_by(&mut self, schedule: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let pause = backoff::standing_by(
+        let pause = backoff::standby_poll_interval(
             now - self.started,
             age,
             schedule.job.records.last_duration(),
         );
         let until = now + self.rng.jitter(pause);
 
-        self.check_ins.poll();
+        self.check_ins.begin_polling();
         self.key.set_holders(holders, now);
         self.pause_within_wait(until, NextCall::Acquire)
     }

@@ -16,18 +16,18 @@ const INTENT_TTL: Duration = Duration::from_secs(10);
 
 impl Acquisition {
     /// Goes on after a grant was withdrawn because of `rows`.
-    pub(super) fn withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+    pub(super) fn on_grant_withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         // No row explains a collision with the other side's `lock=row` or `lock=session`.
         if rows.is_empty() {
-            self.retries.collided();
+            self.retries.note_collision();
         }
 
         // The other side may be withdrawing too, and then neither would run.
         let terms = self.wanted.terms;
         if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
-            self.store_contact.responded();
-            self.retries.collided();
-            return self.look(now);
+            self.store_contact.note_response();
+            self.retries.note_collision();
+            return self.read_rows(now);
         }
 
         self.handle_rows(rows, false, now)
@@ -69,13 +69,13 @@ impl Acquisition {
                 slots: self.wanted.terms.slots,
                 ..Terms::default()
             },
-            owner: self.waiter(now).id,
+            owner: self.join_queue(now).id,
             former: self.stray_rows.outdated(),
             yields: false,
             kind: Kind::Acquire,
             claimant: self.wanted.claimant.clone(),
         };
-        self.ask_for(Purpose::Intent, Call::Acquire(request), now)
+        self.call_store_for(Purpose::Intent, Call::Acquire(request), now)
     }
 
     pub(super) fn keep_intent(&mut self, intent: Holder, now: Tick) -> Step {
@@ -83,25 +83,25 @@ impl Acquisition {
             return self.poll_shared_holders(now);
         }
         let renewal = Call::Renew(intent.grant, self.intent_ttl());
-        self.ask_for(Purpose::Intent, renewal, now)
+        self.call_store_for(Purpose::Intent, renewal, now)
     }
 
     /// Registers the writer as a waiter, whether or not its intent was granted. The next read of
     /// the key's rows shows the outcome.
-    pub(super) fn intent_declared(&mut self, now: Tick) -> Step {
+    pub(super) fn on_intent_declared(&mut self, now: Tick) -> Step {
         if self.aborted.is_some() {
-            return self.give_up(now);
+            return self.end_after_abort(now);
         }
         self.queue.set_intent(true);
-        let waiter = self.waiter(now);
-        self.ask(Call::Wait(waiter, Duration::ZERO), now)
+        let waiter = self.join_queue(now);
+        self.call_store(Call::Wait(waiter, Duration::ZERO), now)
     }
 
     /// Pauses before the next poll. The writer must not sleep in the store's queue, because the
     /// waiters ahead may be waiting for this writer.
     pub(super) fn poll_shared_holders(&mut self, now: Tick) -> Step {
         let longest = self.intent_ttl().get() / 6;
-        let pause = backoff::for_shared_holders(self.queue.polls()).min(longest);
+        let pause = backoff::writer_poll_interval(self.queue.poll_count()).min(longest);
         let until = now + self.rng.jitter(pause);
         self.pause_within_wait(until, NextCall::Look)
     }

@@ -22,7 +22,7 @@ pub enum WaitLimit {
 
 /// The lock to acquire.
 #[derive(Clone, Debug, Hash)]
-pub(crate) struct Wanted {
+pub(crate) struct AcquireParams {
     pub key: Key,
     pub ttl: Ttl,
     pub terms: Terms,
@@ -49,12 +49,12 @@ pub(crate) struct Wanted {
     pub connect_timeout: Duration,
 }
 
-impl Wanted {
+impl AcquireParams {
     /// Returns whether the job may run in a slot.
-    pub(super) fn covers(&self, slot: u16) -> bool {
+    pub(super) fn allows_slot(&self, slot: u16) -> bool {
         match self.slot {
             Some(wanted) => wanted == slot,
-            None => self.terms.range().contains(&slot),
+            None => self.terms.slot_range().contains(&slot),
         }
     }
 
@@ -67,13 +67,13 @@ impl Wanted {
     }
 
     /// Returns whether another run can make this one needless.
-    pub(super) fn may_be_served(&self) -> bool {
+    pub(super) fn may_become_needless(&self) -> bool {
         self.scheduled_start.is_some() || self.condition.is_some()
     }
 
     /// Adapts the request to a scheduled job, whose due time determines how long to wait.
-    pub(crate) fn scheduled(mut self, start: ScheduledStart) -> Self {
-        self.terms.once_per = Some(start.remaining());
+    pub(crate) fn with_scheduled_start(mut self, start: ScheduledStart) -> Self {
+        self.terms.once_per = Some(start.time_to_next_due());
         self.wait_limit = WaitLimit::For(start.wait_limit());
         self.outwaits_settling = true;
         self.outwaits_outage = true;

@@ -11,7 +11,7 @@ use crate::store::StoreError;
 use crate::system::clock::Tick;
 
 /// The shortest time from one try to another.
-const APART: Duration = Duration::from_secs(2);
+const MIN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The state of one series of failed calls.
 #[derive(Clone, Debug, Default, Hash)]
@@ -33,7 +33,7 @@ impl LastTry {
 
     /// Returns whether a call that is made now is the last try. Calls are `pause` apart, and are of
     /// no use after `limit`.
-    pub(super) fn take(&mut self, limit: Tick, pause: Duration, now: Tick) -> bool {
+    pub(super) fn claim_if_due(&mut self, limit: Tick, pause: Duration, now: Tick) -> bool {
         let Some(call_time) = self.slowest_refusal else {
             return false;
         };
@@ -43,7 +43,7 @@ impl LastTry {
             return false;
         }
         if let Some(previous_try) = self.made_at {
-            let is_too_soon = now < previous_try + APART;
+            let is_too_soon = now < previous_try + MIN_INTERVAL;
             let cannot_finish = now + call_time >= limit;
             if is_too_soon || cannot_finish {
                 return false;

@@ -25,7 +25,7 @@ use crate::store::{End, Released, Renewed, StoreError};
 use crate::system::clock::Tick;
 
 pub use vocabulary::Loss;
-pub(crate) use vocabulary::{LeaseEnd, LeasePlan, Occasion, Renewal, StoreRequest};
+pub(crate) use vocabulary::{LeaseEnd, LeasePlan, ReleaseReason, Renewal, StoreRequest};
 
 /// How long to keep trying to delete the row of a lost lease.
 const LOST_RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -61,7 +61,7 @@ struct Releasing {
 
 impl Releasing {
     /// Returns the deadline for retrying a release that the store refuses.
-    fn refusals_end(&self, expiry: Tick, now: Tick) -> Tick {
+    fn refusal_retry_deadline(&self, expiry: Tick, now: Tick) -> Tick {
         if self.may_take_longer {
             expiry.min(self.refused_since.unwrap_or(now) + REFUSAL_PATIENCE)
         } else {
@@ -72,7 +72,7 @@ impl Releasing {
     /// Notes that the store has refused the release, and returns whether to try again.
     fn note_refusal(&mut self, expiry: Tick, now: Tick) -> bool {
         self.refused_since.get_or_insert(now);
-        let end = self.refusals_end(expiry, now);
+        let end = self.refusal_retry_deadline(expiry, now);
         self.give_up = self.give_up.max(end);
         now < end
     }
@@ -111,7 +111,7 @@ impl HeldLease {
         let (phase, renew_at) = if plan.timeline.may_start(sent, now) {
             (LeasePhase::Held, plan.timeline.renew_at(sent))
         } else {
-            let by = now + plan.timeline.call_limit();
+            let by = now + plan.timeline.call_timeout();
             (LeasePhase::Proving { by }, now)
         };
 
@@ -208,13 +208,13 @@ impl HeldLease {
     /// Marks the lease as lost if its deadline has passed. Returns the loss, if any.
     pub(crate) fn check_for_loss(&mut self, now: Tick) -> Option<&Loss> {
         if matches!(self.phase, LeasePhase::Held) && now >= self.lost_at() && self.lost.is_none() {
-            self.lose(Loss::Late(self.last_error.clone()));
+            self.mark_lost(Loss::Late(self.last_error.clone()));
         }
         self.lost.as_ref()
     }
 
     /// Marks the lease as lost. Its row is kept until the release.
-    pub(crate) fn lose(&mut self, loss: Loss) {
+    pub(crate) fn mark_lost(&mut self, loss: Loss) {
         self.lost.get_or_insert(loss);
     }
 
@@ -276,7 +276,7 @@ impl HeldLease {
     }
 
     /// Handles the answer to a call that was sent at `sent`.
-    pub(crate) fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Option<Renewal> {
+    pub(crate) fn on_reply(&mut self, sent: Tick, reply: Reply, now: Tick) -> Option<Renewal> {
         if let Reply::Renewed(Err(error)) | Reply::Released(Err(error)) = &reply {
             self.last_try.note_failure(error, now - sent);
         }
@@ -306,12 +306,12 @@ impl HeldLease {
     /// Releases the lease when the work is done, or has stopped after a loss.
     pub(crate) fn release(&mut self, end: End, now: Tick) {
         let occasion = match self.check_for_loss(now) {
-            Some(_) => Occasion::AfterLoss,
-            None => Occasion::Voluntary,
+            Some(_) => ReleaseReason::AfterLoss,
+            None => ReleaseReason::Voluntary,
         };
         // A holder that obeys a revocation in time does not keep the key closed.
         if matches!(self.lost, Some(Loss::Revoked(_))) && now < self.kill_at() {
-            self.begin_release(End::Dropped, Occasion::Voluntary, now);
+            self.begin_release(End::Dropped, ReleaseReason::Voluntary, now);
         } else {
             self.begin_release(end, occasion, now);
         }
@@ -319,13 +319,13 @@ impl HeldLease {
 
     /// Like [`Self::release`], for a caller that knows why its work has ended. Does nothing if the
     /// release has already begun.
-    pub(crate) fn begin_release(&mut self, end: End, occasion: Occasion, now: Tick) {
+    pub(crate) fn begin_release(&mut self, end: End, occasion: ReleaseReason, now: Tick) {
         if self.has_begun_release() {
             return;
         }
 
         self.renew_at = None;
-        let is_lost = occasion == Occasion::AfterLoss;
+        let is_lost = occasion == ReleaseReason::AfterLoss;
         let row_must_stay = is_lost && self.plan.delays_after_loss;
         if self.gone || row_must_stay {
             self.phase = LeasePhase::Leaving;
@@ -334,7 +334,7 @@ impl HeldLease {
 
         self.last_try.allow_another();
         // The report of a loss must not be delayed for long.
-        let limit = self.plan.timeline.call_limit();
+        let limit = self.plan.timeline.call_timeout();
         let timeout = if is_lost {
             limit.min(LOST_RELEASE_TIMEOUT)
         } else {
@@ -361,7 +361,7 @@ impl HeldLease {
     }
 
     /// Gives the pending release no more than its usual time.
-    pub(crate) fn hurry(&mut self) {
+    pub(crate) fn hurry_release(&mut self) {
         if let LeasePhase::Releasing(releasing) = &mut self.phase {
             releasing.give_up = releasing.usual_limit;
             releasing.may_take_longer = false;
@@ -381,10 +381,10 @@ impl HeldLease {
         self.reject_if_unproven(now);
         self.check_for_loss(now);
 
-        if let Some(limit) = self.limit_of_due_call(now)
+        if let Some(limit) = self.due_call_deadline(now)
             && self
                 .last_try
-                .take(limit, self.plan.timeline.retry_pause(), now)
+                .claim_if_due(limit, self.plan.timeline.retry_pause(), now)
         {
             return Some(StoreRequest::ForgetRefusals);
         }
@@ -407,7 +407,7 @@ impl HeldLease {
                 let error = releasing.last_error.take().unwrap_or_else(|| {
                     StoreError::Unavailable("the database does not answer".to_owned())
                 });
-                self.keep_row(error);
+                self.abandon_release(error);
                 None
             }
             LeasePhase::Releasing(releasing) if is_due(releasing.retry_at, now) => {
@@ -426,13 +426,13 @@ impl HeldLease {
     }
 
     /// If a call is due, returns the deadline for retrying it after refusals by the store.
-    fn limit_of_due_call(&self, now: Tick) -> Option<Tick> {
+    fn due_call_deadline(&self, now: Tick) -> Option<Tick> {
         let (due_at, limit) = match &self.phase {
             LeasePhase::Proving { by } => (self.renew_at?, *by),
             LeasePhase::Held => (self.renew_at?, self.lost_at()),
             LeasePhase::Releasing(releasing) => (
                 releasing.retry_at?,
-                releasing.refusals_end(self.expires_at(), now),
+                releasing.refusal_retry_deadline(self.expires_at(), now),
             ),
             LeasePhase::Leaving | LeasePhase::Done => return None,
         };
@@ -535,7 +535,7 @@ impl HeldLease {
         self.renew_at = None;
         match &self.phase {
             LeasePhase::Proving { .. } => self.reject(format!("it was {revocation}"), now),
-            LeasePhase::Held => self.lose(Loss::Revoked(revocation)),
+            LeasePhase::Held => self.mark_lost(Loss::Revoked(revocation)),
             // The work has stopped already.
             LeasePhase::Releasing(_) | LeasePhase::Leaving | LeasePhase::Done => {}
         }
@@ -546,16 +546,16 @@ impl HeldLease {
         self.renew_at = None;
         match &self.phase {
             LeasePhase::Proving { .. } => self.reject(Loss::Died.to_string(), now),
-            LeasePhase::Held => self.lose(Loss::Died),
+            LeasePhase::Held => self.mark_lost(Loss::Died),
             LeasePhase::Releasing(_) => {
-                self.keep_row(StoreError::Unavailable(Loss::Died.to_string()));
+                self.abandon_release(StoreError::Unavailable(Loss::Died.to_string()));
             }
             LeasePhase::Leaving | LeasePhase::Done => {}
         }
     }
 
     /// Ends because no more calls to the store can be made.
-    pub(crate) fn die(&mut self, now: Tick) {
+    pub(crate) fn end_without_store(&mut self, now: Tick) {
         self.on_dead_thread(now);
         self.phase = LeasePhase::Done;
     }
@@ -572,7 +572,7 @@ impl HeldLease {
 
     fn reject(&mut self, why: String, now: Tick) {
         self.rejection = Some(why);
-        self.begin_release(End::Dropped, Occasion::Voluntary, now);
+        self.begin_release(End::Dropped, ReleaseReason::Voluntary, now);
     }
 
     fn on_release(&mut self, answer: Result<Released, StoreError>, now: Tick) {
@@ -584,7 +584,7 @@ impl HeldLease {
         match answer {
             Ok(answer) => {
                 if answer == Released::NotHeld && !releasing.outcome_unknown {
-                    self.lose(Loss::Taken(Vec::new()));
+                    self.mark_lost(Loss::Taken(Vec::new()));
                 }
                 self.replication_error = None;
                 self.phase = LeasePhase::Done;
@@ -601,7 +601,7 @@ impl HeldLease {
                     releasing.retry_at = Some(now + self.plan.timeline.retry_pause());
                     releasing.last_error = Some(error);
                 } else {
-                    self.keep_row(error);
+                    self.abandon_release(error);
                 }
             }
         }
@@ -619,13 +619,13 @@ impl HeldLease {
 
         self.replication_error = Some(error);
         if was_lost {
-            self.lose(Loss::Taken(Vec::new()));
+            self.mark_lost(Loss::Taken(Vec::new()));
         }
     }
 
     /// Abandons the release. Unless the store has made it without its replicas, the row is left to
     /// expire.
-    fn keep_row(&mut self, error: StoreError) {
+    fn abandon_release(&mut self, error: StoreError) {
         if self.replication_error.is_none() {
             self.release_error = Some(error);
         }

@@ -40,14 +40,14 @@ fn renews_after_a_third_and_counts_from_the_request() {
     assert_eq!(lease.next_step(at(10_000)), Some(StoreRequest::Renew));
     assert_eq!(lease.next_step(at(10_001)), None, "one at a time");
     assert_eq!(lease.wake_at(), Some(at(21_000)));
-    lease.answer(at(10_000), extended(), at(12_000));
+    lease.on_reply(at(10_000), extended(), at(12_000));
     assert_eq!(lease.wake_at(), Some(at(20_000)));
     assert_eq!(lease.time_left(at(12_000)), Duration::from_millis(26_500));
 }
 
 fn held_for(seconds: u64) -> HeldLease {
     let ttl = Ttl::new(Duration::from_secs(seconds)).expect("a TTL");
-    let timeline = Timeline::fitting(ttl, None);
+    let timeline = Timeline::new_or_default(ttl, None);
     HeldLease::begin(LeasePlan { timeline, ..plan() }, at(0), at(5))
 }
 
@@ -64,7 +64,7 @@ fn every_lease_hears_from_the_store_within_15_seconds_and_renews_on_time() {
             match lease.next_step(now) {
                 Some(StoreRequest::Peek(deadline)) => {
                     assert!(seconds > 45 && deadline < renew_at, "{seconds}");
-                    lease.answer(now, Reply::Peeked { seems_lost: false }, deadline);
+                    lease.on_reply(now, Reply::Peeked { seems_lost: false }, deadline);
                 }
                 other => assert_eq!((other, now), (Some(StoreRequest::Renew), renew_at)),
             }
@@ -82,9 +82,9 @@ fn a_read_that_shows_a_revocation_only_brings_the_renewal_forward() {
         Some(StoreRequest::Peek(at(20_000)))
     );
     assert_eq!(lease.wake_at(), Some(at(100_000)), "a read may never end");
-    lease.answer(at(10_000), Reply::Peeked { seems_lost: true }, at(10_001));
+    lease.on_reply(at(10_000), Reply::Peeked { seems_lost: true }, at(10_001));
     assert_eq!(lease.next_step(at(10_001)), Some(StoreRequest::Renew));
-    lease.answer(at(10_001), extended(), at(10_002));
+    lease.on_reply(at(10_001), extended(), at(10_002));
     assert_eq!(lease.check_for_loss(at(10_002)), None);
 }
 
@@ -93,7 +93,7 @@ fn refuse_each_release(mut lease: HeldLease, mut now: Tick) -> Tick {
     loop {
         if lease.next_step(now).is_some() {
             let refused = Reply::Released(Err(StoreError::Denied("1045".into())));
-            lease.answer(now, refused, now);
+            lease.on_reply(now, refused, now);
         }
         if let Some(end) = lease.take_outcome() {
             assert!(matches!(end, LeaseEnd::NotReleased(StoreError::Denied(_))));
@@ -112,7 +112,7 @@ fn a_refused_release_is_retried_for_a_minute_within_the_lease() {
         let mut lease = HeldLease::begin(LeasePlan { timeline, ..plan() }, at(0), at(5));
         lease.release(SUCCESS, at(1000));
         if is_hurried {
-            lease.hurry();
+            lease.hurry_release();
         }
         assert_eq!(refuse_each_release(lease, at(1000)), at(end));
     }
@@ -135,7 +135,7 @@ fn fail_next_call(lease: &mut HeldLease, error: &StoreError) -> (Tick, Option<St
         Some(StoreRequest::Release(_)) => Reply::Released(Err(error.clone())),
         other => panic!("neither a renewal nor a release: {other:?}"),
     };
-    lease.answer(sent, reply, sent);
+    lease.on_reply(sent, reply, sent);
 
     let next = lease.wake_at().unwrap_or(sent);
     (next, lease.next_step(next))
@@ -149,7 +149,7 @@ fn reaction_at_a_renewal(mut lease: HeldLease, error: &StoreError) -> Reaction {
         return Reaction::GivesUp;
     }
 
-    lease.answer(now, extended(), now);
+    lease.on_reply(now, extended(), now);
     assert_eq!(lease.reject_if_unproven(now), None, "{error:?}");
     assert_eq!(
         lease.check_for_loss(now + Duration::from_secs(20)),
@@ -165,7 +165,7 @@ fn reaction_at_a_release(error: &StoreError) -> Reaction {
     lease.release(SUCCESS, at(1000));
     let (now, request) = fail_next_call(&mut lease, error);
     if request == Some(StoreRequest::Release(SUCCESS)) {
-        lease.answer(now, Reply::Released(Ok(Released::NotHeld)), now);
+        lease.on_reply(now, Reply::Released(Ok(Released::NotHeld)), now);
     }
 
     match lease.take_outcome() {
@@ -213,9 +213,9 @@ fn a_late_grant_is_confirmed_after_a_refused_login() {
     let mut lease = HeldLease::begin(plan(), at(0), at(16_000));
     assert_eq!(lease.next_step(at(16_000)), Some(StoreRequest::Renew));
     let refused = Reply::Renewed(Err(StoreError::Denied("1045".into())));
-    lease.answer(at(16_000), refused, at(16_010));
+    lease.on_reply(at(16_000), refused, at(16_010));
     assert_eq!(lease.next_step(at(16_010)), Some(StoreRequest::Renew));
-    lease.answer(at(16_010), extended(), at(16_020));
+    lease.on_reply(at(16_010), extended(), at(16_020));
     assert_eq!(lease.reject_if_unproven(at(16_020)), None);
     assert!(!lease.is_being_proven());
 }
@@ -224,13 +224,13 @@ fn a_late_grant_is_confirmed_after_a_refused_login() {
 fn it_is_lost_in_time_without_any_answer_and_stays_lost() {
     let mut lease = held();
     assert_eq!(lease.next_step(at(10_000)), Some(StoreRequest::Renew));
-    lease.answer(at(10_000), failed(), at(10_100));
+    lease.on_reply(at(10_000), failed(), at(10_100));
     assert_eq!(
         lease.next_step(at(10_100)),
         Some(StoreRequest::Renew),
         "at once"
     );
-    lease.answer(at(10_100), failed(), at(10_200));
+    lease.on_reply(at(10_100), failed(), at(10_200));
     assert_eq!(lease.wake_at(), Some(at(11_200)), "after a pause");
     assert_eq!(lease.check_for_loss(at(20_999)), None);
     let late = Loss::Late(Some("cut".into()));
@@ -242,14 +242,14 @@ fn it_is_lost_in_time_without_any_answer_and_stays_lost() {
         Some(StoreRequest::ForgetRefusals)
     );
     assert_eq!(lease.next_step(at(21_100)), Some(StoreRequest::Renew));
-    lease.answer(at(21_100), extended(), at(21_200));
+    lease.on_reply(at(21_100), extended(), at(21_200));
     assert_eq!(lease.check_for_loss(at(21_200)), Some(&late));
     lease.release(SUCCESS, at(22_000));
     assert_eq!(
         lease.next_step(at(22_000)),
         Some(StoreRequest::Release(SUCCESS))
     );
-    lease.answer(
+    lease.on_reply(
         at(22_000),
         Reply::Released(Ok(Released::Released)),
         at(22_010),
@@ -261,7 +261,7 @@ fn it_is_lost_in_time_without_any_answer_and_stays_lost() {
 fn taken_lease_has_no_time_left_and_is_not_released() {
     let mut lease = held();
     assert_eq!(lease.next_step(at(10_000)), Some(StoreRequest::Renew));
-    lease.answer(
+    lease.on_reply(
         at(10_000),
         Reply::Renewed(Ok(Renewed::Lost(vec![]))),
         at(10_001),
@@ -288,7 +288,7 @@ fn revoked_lease_is_kept_until_the_program_stops() {
         reason: Some("maintenance".into()),
     };
     let answer = Reply::Renewed(Ok(Renewed::Revoked(revocation.clone())));
-    lease.answer(at(10_000), answer, at(10_001));
+    lease.on_reply(at(10_000), answer, at(10_001));
     let loss = Loss::Revoked(revocation);
     assert_eq!(lease.check_for_loss(at(10_001)), Some(&loss));
     assert_eq!(lease.time_left(at(10_500)), Duration::from_millis(18_000));
@@ -303,7 +303,7 @@ fn revoked_lease_is_kept_until_the_program_stops() {
         lease.next_step(at(22_000)),
         Some(StoreRequest::Release(End::Dropped))
     );
-    lease.answer(
+    lease.on_reply(
         at(22_000),
         Reply::Released(Ok(Released::Released)),
         at(22_010),
@@ -316,7 +316,7 @@ fn is_not_returned_before_it_is_confirmed() {
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
     assert!(lease.is_being_proven());
     assert_eq!(lease.next_step(at(15_000)), Some(StoreRequest::Renew));
-    lease.answer(at(15_000), extended(), at(15_100));
+    lease.on_reply(at(15_000), extended(), at(15_100));
     assert!(!lease.is_being_proven() && !lease.has_begun_release());
 
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
@@ -326,7 +326,7 @@ fn is_not_returned_before_it_is_confirmed() {
         Some(StoreRequest::Release(End::Dropped))
     );
     assert!(lease.reject_if_unproven(at(24_000)).is_some());
-    lease.answer(
+    lease.on_reply(
         at(24_000),
         Reply::Released(Ok(Released::Released)),
         at(24_001),
@@ -338,7 +338,7 @@ fn is_not_returned_before_it_is_confirmed() {
 fn rejects_late_grant(sent: Tick, answer: Renewed, now: Tick) -> bool {
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
     assert_eq!(lease.next_step(at(15_000)), Some(StoreRequest::Renew));
-    lease.answer(sent, Reply::Renewed(Ok(answer)), now);
+    lease.on_reply(sent, Reply::Renewed(Ok(answer)), now);
     lease.reject_if_unproven(now).is_some()
 }
 
@@ -363,7 +363,7 @@ fn another_may_hold_the_key_as_soon_as_the_row_is_gone() {
     let mut lease = held();
     assert!(!lease.may_be_taken(at(10_001)));
 
-    lease.answer(
+    lease.on_reply(
         at(10_000),
         Reply::Renewed(Ok(Renewed::Lost(vec![]))),
         at(10_001),
@@ -379,7 +379,7 @@ fn a_revoked_holder_that_stops_too_late_leaves_its_row_for_the_lock_delay() {
             ..plan()
         };
         let mut lease = HeldLease::begin(plan, at(0), at(5));
-        lease.lose(Loss::Revoked(Revocation {
+        lease.mark_lost(Loss::Revoked(Revocation {
             by: "ops@web-1".into(),
             reason: None,
         }));
@@ -401,7 +401,7 @@ fn a_release_that_finds_no_row_is_a_loss_even_if_no_replica_confirms_it() {
         lease.release(SUCCESS, at(1_000));
 
         let error = StoreError::Unavailable("no replica".into());
-        lease.answer(at(1_000), Reply::Unconfirmed(answer, error), at(1_100));
+        lease.on_reply(at(1_000), Reply::Unconfirmed(answer, error), at(1_100));
         assert_eq!(lease.check_for_loss(at(1_100)).is_some(), is_lost);
     }
 }
@@ -415,13 +415,13 @@ fn a_release_of_unknown_outcome_is_tried_again() {
         Some(StoreRequest::Release(SUCCESS))
     );
     let cut = Reply::Released(Err(StoreError::Unavailable("cut".into())));
-    lease.answer(at(1_000), cut, at(1_100));
+    lease.on_reply(at(1_000), cut, at(1_100));
     assert_eq!(
         lease.next_step(at(2_100)),
         Some(StoreRequest::Release(SUCCESS))
     );
     // The first one has worked.
-    lease.answer(at(2_100), Reply::Released(Ok(Released::NotHeld)), at(2_200));
+    lease.on_reply(at(2_100), Reply::Released(Ok(Released::NotHeld)), at(2_200));
     assert!(matches!(lease.take_outcome(), Some(LeaseEnd::Released)));
 
     let mut lease = held();
@@ -430,7 +430,7 @@ fn a_release_of_unknown_outcome_is_tried_again() {
         lease.next_step(at(1_000)),
         Some(StoreRequest::Release(SUCCESS))
     );
-    lease.answer(at(1_000), Reply::Released(Ok(Released::NotHeld)), at(1_100));
+    lease.on_reply(at(1_000), Reply::Released(Ok(Released::NotHeld)), at(1_100));
     assert!(matches!(lease.take_outcome(), Some(LeaseEnd::Lost(_))));
 }
 
@@ -451,7 +451,7 @@ fn last_tries(lease: &mut HeldLease, mut now: Tick, took: Duration, end: Tick) -
                 continue;
             }
         };
-        lease.answer(now, reply, now + took);
+        lease.on_reply(now, reply, now + took);
         now = now + took;
     }
     tries
@@ -488,7 +488,7 @@ fn a_release_in_a_hurry_is_sent_although_the_renewals_were_refused() {
         []
     );
     lease.release(SUCCESS, at(12_000));
-    lease.hurry();
+    lease.hurry_release();
     let tries = last_tries(&mut lease, at(12_000), Duration::ZERO, at(60_000));
     assert_eq!(tries, [at(12_000)]);
 }
@@ -527,10 +527,10 @@ fn a_lost_row_stays_if_others_are_to_wait_for_longer() {
 #[test]
 fn a_thread_that_dies_is_a_loss() {
     let mut lease = held();
-    lease.answer(at(100), Reply::Gone, at(100));
+    lease.on_reply(at(100), Reply::Gone, at(100));
     assert_eq!(lease.check_for_loss(at(100)), Some(&Loss::Died));
     assert_eq!(lease.wake_at(), None, "there is nobody to ask");
-    lease.die(at(101));
+    lease.end_without_store(at(101));
     assert!(matches!(lease.take_outcome(), Some(LeaseEnd::Lost(loss)) if loss == Loss::Died));
 }
 
@@ -573,13 +573,13 @@ proptest! {
             now = now + Duration::from_millis(pause);
             match event {
                 LeaseEvent::Extended => {
-                    lease.answer(asked, extended(), now);
+                    lease.on_reply(asked, extended(), now);
                     good = good.max(asked);
                 }
-                LeaseEvent::Failed => drop(lease.answer(asked, failed(), now)),
+                LeaseEvent::Failed => drop(lease.on_reply(asked, failed(), now)),
                 LeaseEvent::Taken => {
                     taken |= !lease.is_over();
-                    lease.answer(asked, Reply::Renewed(Ok(Renewed::Lost(vec![]))), now);
+                    lease.on_reply(asked, Reply::Renewed(Ok(Renewed::Lost(vec![]))), now);
                 }
                 LeaseEvent::Revoked => {
                     revoked |= !lease.is_over();
@@ -588,15 +588,15 @@ proptest! {
                         reason: None,
                     };
                     let answer = Ok(Renewed::Revoked(revocation));
-                    lease.answer(asked, Reply::Renewed(answer), now);
+                    lease.on_reply(asked, Reply::Renewed(answer), now);
                 }
                 LeaseEvent::NotHeld => {
-                    lease.answer(asked, Reply::Released(Ok(Released::NotHeld)), now);
+                    lease.on_reply(asked, Reply::Released(Ok(Released::NotHeld)), now);
                 }
                 LeaseEvent::Released => {
-                    lease.answer(asked, Reply::Released(Ok(Released::Released)), now);
+                    lease.on_reply(asked, Reply::Released(Ok(Released::Released)), now);
                 }
-                LeaseEvent::Gone => drop(lease.answer(asked, Reply::Gone, now)),
+                LeaseEvent::Gone => drop(lease.on_reply(asked, Reply::Gone, now)),
                 LeaseEvent::Release => lease.release(SUCCESS, now),
                 LeaseEvent::Nothing => {}
             }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::lease::Timeline;
-use crate::lock::{Holder, Revocation, Who};
+use crate::lock::{Holder, HolderDisplay, Revocation};
 use crate::store::{End, StoreError};
 use crate::system::clock::Tick;
 
@@ -31,7 +31,7 @@ impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Taken(rows) => match rows.iter().find(|row| row.state.is_live()) {
-                Some(row) => write!(f, "the lease is now held by {}", Who(row)),
+                Some(row) => write!(f, "the lease is now held by {}", HolderDisplay(row)),
                 None => f.write_str("the lease was removed from the store"),
             },
             Self::Revoked(revocation) => write!(f, "the lease was {revocation}"),
@@ -86,7 +86,7 @@ pub(crate) struct LeasePlan {
 
 /// Why a lease is released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Occasion {
+pub(crate) enum ReleaseReason {
     Voluntary,
     /// The protected work was stopped because the lease was lost.
     AfterLoss,

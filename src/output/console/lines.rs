@@ -12,15 +12,15 @@ use serde::Serialize;
 use crate::lock::Key;
 use crate::output::error_message::{ErrorMessage, lines_of_notice};
 use crate::output::json_text::json_line;
-use crate::output::screen::size;
-use crate::output::text::{now_in_rfc3339, plain};
+use crate::output::screen::terminal_size;
+use crate::output::text::{now_in_rfc3339, sanitize};
 
 /// Longest line, in bytes including its end. If poll(2) reports a pipe as writable,
 /// it takes this much at once, without blocking (pipe(7), PIPE_BUF).
 const LINE_MAX: usize = 4000;
 /// How long to wait for a slow reader, in milliseconds. A slower one misses the line,
 /// because a log must not delay a renewal.
-const SLOW_READER: u8 = 50;
+const SLOW_READER_TIMEOUT_MS: u8 = 50;
 
 /// The fields that all JSON log lines share.
 #[derive(Debug)]
@@ -61,19 +61,19 @@ impl JsonLine<'_> {
             if line.len() <= LINE_MAX || self.message.is_empty() {
                 return Some(line);
             }
-            self.message = up_to(self.message, self.message.len() / 2);
+            self.message = truncate_to_bytes(self.message, self.message.len() / 2);
         }
     }
 }
 
 /// Returns the beginning of a text, at most `limit` bytes.
-fn up_to(text: &str, limit: usize) -> &str {
+fn truncate_to_bytes(text: &str, limit: usize) -> &str {
     let end = (0..=limit.min(text.len())).rfind(|end| text.is_char_boundary(*end));
     &text[..end.unwrap_or(0)]
 }
 
 pub(super) fn write_line(level: &str, line: &dyn Display) {
-    let message = plain(&line.to_string());
+    let message = sanitize(&line.to_string());
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.printed.push(message.clone()));
 
@@ -83,7 +83,7 @@ pub(super) fn write_line(level: &str, line: &dyn Display) {
         write_for_terminal(|columns| lines_of_notice(&message, columns));
     } else {
         let line = format!("dblock: {message}");
-        write(&(up_to(&line, LINE_MAX).to_owned() + "\n"));
+        write(&(truncate_to_bytes(&line, LINE_MAX).to_owned() + "\n"));
     }
 }
 
@@ -112,9 +112,9 @@ pub(super) fn write_error(level: &str, message: &ErrorMessage<'_>) {
 }
 
 fn write_for_terminal(lay_out: impl FnOnce(usize) -> String) {
-    let (columns, _) = size(&io::stderr());
+    let (columns, _) = terminal_size(&io::stderr());
     let lines = lay_out(columns);
-    write(&(up_to(lines.trim_end(), LINE_MAX).to_owned() + "\n"));
+    write(&(truncate_to_bytes(lines.trim_end(), LINE_MAX).to_owned() + "\n"));
 }
 
 fn write(text: &str) {
@@ -128,7 +128,7 @@ fn is_stderr_ready() -> bool {
     let stderr = io::stderr();
     let mut fds = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
     loop {
-        match poll(&mut fds, PollTimeout::from(SLOW_READER)) {
+        match poll(&mut fds, PollTimeout::from(SLOW_READER_TIMEOUT_MS)) {
             Ok(0) => return false,
             // SIGCHLD does not mean that the reader is slow.
             Err(Errno::EINTR) => {}

@@ -15,8 +15,8 @@ pub(crate) use self::lines::{JsonLog, log_as_json};
 use self::lines::{write_error, write_line};
 pub(crate) use self::progress::ProgressLine;
 use super::error_message::ErrorMessage;
-use super::screen::{size, wrapped};
-use super::text::{exactly, plain};
+use super::screen::{terminal_size, wrapped};
+use super::text::{format_exact_duration, sanitize};
 use crate::store::Connected;
 use crate::system::origin;
 
@@ -34,7 +34,7 @@ pub(crate) struct Console {
 }
 
 /// Advice that was not printed, because dblock runs unattended.
-static WITHHELD: Mutex<Vec<String>> = Mutex::new(Vec::new());
+static WITHHELD_ADVICE: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 impl Console {
     /// Prints a line at any verbosity: an error, a warning or an unexpected result.
@@ -48,7 +48,7 @@ impl Console {
     }
 
     /// Prints why a key cannot be acquired, unless `--quiet` is given.
-    pub(crate) fn refusal(self, message: &ErrorMessage<'_>) {
+    pub(crate) fn report_refusal(self, message: &ErrorMessage<'_>) {
         if !self.quiet {
             write_error("notice", message);
         }
@@ -65,14 +65,14 @@ impl Console {
         let line = format!("warning: {advice}");
         if self.verbose || self.reviews_input || prints_to_terminal() {
             self.warn(&line);
-        } else if let Ok(mut withheld) = WITHHELD.lock() {
+        } else if let Ok(mut withheld) = WITHHELD_ADVICE.lock() {
             withheld.push(line);
         }
     }
 
     /// Prints the advice that was withheld, because it may explain a configuration error.
     pub(crate) fn print_withheld_advice(self) {
-        if let Ok(mut withheld) = WITHHELD.lock() {
+        if let Ok(mut withheld) = WITHHELD_ADVICE.lock() {
             for line in withheld.drain(..) {
                 self.warn(&line);
             }
@@ -87,7 +87,7 @@ impl Console {
     }
 
     /// Reports why a job does not run yet, or not here.
-    pub(crate) fn waiting(self, line: &dyn Display) {
+    pub(crate) fn report_waiting(self, line: &dyn Display) {
         if self.mailed {
             self.info(line);
         } else {
@@ -108,11 +108,11 @@ impl Console {
     }
 
     /// Reports a new connection, if there is one.
-    pub(crate) fn connected(self, connected: Option<&Connected>) {
+    pub(crate) fn report_connection(self, connected: Option<&Connected>) {
         let Some(new) = connected else { return };
 
         let to = &new.to;
-        let took = exactly(new.took);
+        let took = format_exact_duration(new.took);
         let how = if new.encrypted { " with TLS" } else { "" };
         self.info(&format_args!("connected to {to}{how} in {took}"));
 
@@ -123,20 +123,20 @@ impl Console {
 }
 
 /// Prints a text for a person to standard error, as it is.
-pub(crate) fn explain(text: &str) {
+pub(crate) fn print_to_stderr(text: &str) {
     io::stderr().write_all(text.as_bytes()).ok();
 }
 
 /// Writes data to standard output. A broken pipe, as with `| head`, is not an error.
 pub(crate) fn print(text: &str) -> io::Result<()> {
-    match deliver(text) {
+    match print_or_fail(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         other => other,
     }
 }
 
 /// Writes data to standard output that must not get lost. A closed output is an error.
-pub(crate) fn deliver(text: impl AsRef<[u8]>) -> io::Result<()> {
+pub(crate) fn print_or_fail(text: impl AsRef<[u8]>) -> io::Result<()> {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| {
         host.printed
@@ -171,28 +171,28 @@ pub(crate) fn can_ask() -> bool {
 }
 
 /// Prints a paragraph for a person on standard error, wrapped at words.
-pub(crate) fn paragraph(text: &str, indent: usize) {
-    let line = " ".repeat(indent) + &plain(text);
-    explain_wrapped(&line, indent);
+pub(crate) fn print_paragraph(text: &str, indent: usize) {
+    let line = " ".repeat(indent) + &sanitize(text);
+    print_wrapped(&line, indent);
 }
 
 /// Prints an item of a list on standard error, wrapped at words.
-pub(crate) fn list_item(label: &str, text: &str) {
-    let line = format!("{label}{}", plain(text));
-    explain_wrapped(&line, label.len());
+pub(crate) fn print_list_item(label: &str, text: &str) {
+    let line = format!("{label}{}", sanitize(text));
+    print_wrapped(&line, label.len());
 }
 
-fn explain_wrapped(line: &str, indent: usize) {
-    let (width, _) = size(&io::stderr());
+fn print_wrapped(line: &str, indent: usize) {
+    let (width, _) = terminal_size(&io::stderr());
     let lines = wrapped(line, width, indent);
-    explain(&(lines.join("\n") + "\n"));
+    print_to_stderr(&(lines.join("\n") + "\n"));
 }
 
 /// Asks a question on the terminal. Returns the answer, or `None` at the end of the input.
 pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
     for line in question.split_inclusive('\n') {
         let end = if line.ends_with('\n') { "\n" } else { "" };
-        let shown = plain(line.trim_end_matches('\n')) + end;
+        let shown = sanitize(line.trim_end_matches('\n')) + end;
         io::stderr().write_all(shown.as_bytes())?;
     }
 

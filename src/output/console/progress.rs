@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::Console;
 use super::lines::{is_json, write_line};
-use crate::output::screen::{shortened, size};
-use crate::output::text::plain;
+use crate::output::screen::{shortened, terminal_size};
+use crate::output::text::sanitize;
 use crate::system::clock::{self, Tick};
 
 /// Clears the line with the cursor (ECMA-48, EL).
@@ -22,8 +22,8 @@ pub(crate) struct ProgressLine {
 }
 
 impl ProgressLine {
-    const EVERY: Duration = Duration::from_secs(10);
-    const NOTICEABLE: Duration = Duration::from_millis(500);
+    const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
+    const SHOW_AFTER: Duration = Duration::from_millis(500);
 
     pub(crate) fn new(console: Console) -> Self {
         Self {
@@ -35,10 +35,10 @@ impl ProgressLine {
     }
 
     /// Returns a line for work that is usually quick. It appears only on a terminal, and after a moment.
-    pub(crate) fn if_slow(mut console: Console) -> Self {
+    pub(crate) fn shown_if_slow(mut console: Console) -> Self {
         console.quiet |= !Self::new(console).in_place;
         let mut line = Self::new(console);
-        line.again_at = clock::now() + Self::NOTICEABLE;
+        line.again_at = clock::now() + Self::SHOW_AFTER;
         line
     }
 
@@ -51,7 +51,7 @@ impl ProgressLine {
             self.redraw(line);
         } else {
             write_line("notice", &line);
-            self.again_at = clock::now() + Self::EVERY;
+            self.again_at = clock::now() + Self::REPEAT_INTERVAL;
         }
     }
 
@@ -62,8 +62,11 @@ impl ProgressLine {
         self.clear();
 
         // A wrapped line could not be cleared.
-        let (width, _) = size(&io::stderr());
-        let text = shortened(&plain(&format!("dblock: {line}")), width.saturating_sub(1));
+        let (width, _) = terminal_size(&io::stderr());
+        let text = shortened(
+            &sanitize(&format!("dblock: {line}")),
+            width.saturating_sub(1),
+        );
         io::stderr().write_all(text.as_bytes()).ok();
         line.clone_into(&mut self.shown);
     }

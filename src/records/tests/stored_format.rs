@@ -15,7 +15,7 @@ use crate::records::journal::{
     CommandDifference, Declaration, DueRecord, Journal, Missed, RunRecord, WrongClock,
 };
 use crate::records::note::ScheduleNote;
-use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
+use crate::records::origins::{DoubleStart, RunOrigin, WatchList, WatchedMachine, WatchedStart};
 use crate::records::repeats::{BegunRun, Restart};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
@@ -407,7 +407,7 @@ fn notes_of_a_schedule() {
 fn page_of_a_ledger() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"MISMATCH","at":1799208000000,"missed":[1799107200000,2]}}}"#;
     let mut told = LedgerEntry::default();
-    told.open("MISMATCH", time(1799208000000));
+    told.open_incident_as("MISMATCH", time(1799208000000));
     told.set_sent_misses(Some((time(1799107200000), 2)));
     let entries = BTreeMap::from([(key(), told)]);
     let page = row(1000, [text, "", "", ""]);
@@ -425,12 +425,12 @@ fn page_of_a_ledger() {
 fn page_of_a_ledger_with_incident_details() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"STUCK","at":1,"story":{"told":["FAILING","LATE"],"heard":"LATE","unconfirmed":"LATE","returned":true,"planned":true,"scheduled":true,"calm":2,"needed":3}}}}"#;
     let mut told = LedgerEntry::default();
-    told.open("STUCK", time(1));
+    told.open_incident_as("STUCK", time(1));
     told.note_sent("LATE", SentAs::Downgraded, true);
-    told.note_kind("FAILING");
-    told.note_kind("LATE");
+    told.note_kind_sent("FAILING");
+    told.note_kind_sent("LATE");
     told.note_repeated_kind();
-    told.set_unconfirmed(Some("LATE".into()));
+    told.set_unconfirmed_kind(Some("LATE".into()));
     told.note_flap(Duration::from_millis(3), true);
     told.note_stable(time(2));
     let page = row(1000, [text, "", "", ""]);
@@ -486,7 +486,7 @@ fn slots_of_shared_holders() {
         ..Terms::default()
     };
     assert!(shared.is_shared());
-    assert_eq!(shared.range(), 60000..61000);
+    assert_eq!(shared.slot_range(), 60000..61000);
     assert_eq!(crate::lock::INTENT_SLOT, 61000);
 }
 
@@ -530,7 +530,7 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
             due: time(1),
             machines: vec![WatchedMachine {
                 machine: 2,
-                start: Some(Start {
+                start: Some(WatchedStart {
                     command: 3,
                     timeless: 4,
                     at: time(5),
@@ -565,7 +565,7 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
             alternates: true,
             since: Moment::from_unix_millis(3),
             next: Moment::from_unix_millis(4),
-            missed: Some(Missed::once(Moment::from_unix_millis(5))),
+            missed: Some(Missed::single(Moment::from_unix_millis(5))),
         }],
         token: 6,
         overrun: Some(Overrun {
@@ -674,7 +674,7 @@ fn repeats_with_a_fast_clock_a_preferred_host_and_an_edit() {
         preferred: Some("web-1".into()),
         edit: Some(crate::records::repeats::OverdueEdit {
             at: time(4),
-            missed: Missed::once(time(3)),
+            missed: Missed::single(time(3)),
         }),
         ..Repeats::default()
     };
@@ -699,8 +699,8 @@ fn a_skipped_due_time_is_in_the_coverage_and_then_in_the_ledger() {
     let json = r#"{"overrun":{"count":1,"ended":3,"open":null,"skipped":2}}"#;
     assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
     let mut entry = LedgerEntry::default();
-    entry.set_last_unserved(Some(time(2)));
-    let json = serde_json::to_string(&entry.tidied()).expect("JSON");
+    entry.set_last_unserved_due(Some(time(2)));
+    let json = serde_json::to_string(&entry.without_stale_time()).expect("JSON");
     assert_eq!(json, r#"{"at":0,"unserved":2}"#);
 }
 

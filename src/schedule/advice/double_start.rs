@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use super::evidence::Observer;
 use super::pair::Pair;
-use super::recent::are_together;
+use super::recent::in_same_cron_minute;
 use crate::records::JobIdentity;
-use crate::records::origins::{DoubleStart, Start};
+use crate::records::origins::{DoubleStart, WatchedStart};
 use crate::schedule::decision::due::{ScheduledStart, distance};
 
 /// Cron starts the lines of one minute within this time.
-const AT_ONCE: Duration = Duration::from_secs(5);
+const CRON_LAUNCH_SPREAD: Duration = Duration::from_secs(5);
 
 /// Two different commands that one machine has started in the same minute.
 struct TwoCommands {
@@ -29,16 +29,20 @@ struct TwoCommands {
 
 impl TwoCommands {
     /// Compares an invocation with an earlier invocation on the same machine.
-    fn of(start: &ScheduledStart, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
+    fn from_starts(
+        start: &ScheduledStart,
+        earlier: WatchedStart,
+        other_job: &JobIdentity,
+    ) -> Option<Self> {
         let own = start.identity.origin?;
-        if own.command == earlier.command || !are_together(earlier.at, start.started) {
+        if own.command == earlier.command || !in_same_cron_minute(earlier.at, start.started) {
             return None;
         }
 
         Some(Self {
             digests: [earlier.command, own.command],
             may_differ_in_time: own.timeless == earlier.timeless
-                || distance(earlier.at, start.started) > AT_ONCE,
+                || distance(earlier.at, start.started) > CRON_LAUNCH_SPREAD,
             other_job: other_job.clone(),
         })
     }
@@ -46,7 +50,10 @@ impl TwoCommands {
     /// Returns whether the two commands may be one job, started twice, with the time of day in its
     /// command. Such commands have the same id, and never recur.
     fn may_be_one_job(&self, ran: &JobIdentity, last: &DoubleStart) -> bool {
-        let comes_again = self.digests.iter().any(|it| last.commands.contains(it));
+        let comes_again = self
+            .digests
+            .iter()
+            .any(|digest| last.commands.contains(digest));
         self.other_job.id == ran.id && self.may_differ_in_time && !comes_again
     }
 }
@@ -57,21 +64,21 @@ impl Observer<'_> {
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
         let Pair { start, run, .. } = pair;
         let commands = match pair.runner {
-            Some(runner) if pair.has_one_host() => {
-                let start_of_run = Start::of(runner, run.started);
-                let commands = TwoCommands::of(start, start_of_run, &start.identity.job)?;
+            Some(runner) if pair.has_same_host() => {
+                let start_of_run = WatchedStart::new(runner, run.started);
+                let commands = TwoCommands::from_starts(start, start_of_run, &start.identity.job)?;
                 // Another machine may run the job next time.
-                self.watch(pair, true);
+                self.record_start_on_machine(pair, true);
                 commands
             }
-            _ => self.watch_machine(pair)?,
+            _ => self.find_two_commands_on_machine(pair)?,
         };
 
         let double_start = match self.evidence.origins.double_start() {
             Some(last) if last.due == run.due => last,
             last => {
                 let repeated = last.is_some_and(|last| {
-                    self.job.records.precedes(last.due, start)
+                    self.job.records.is_previous_due_time(last.due, start)
                         && !commands.may_be_one_job(&run.job, &last)
                 });
                 DoubleStart {
@@ -83,20 +90,20 @@ impl Observer<'_> {
         };
         self.evidence.origins.set_double_start(double_start);
 
-        let cannot_wait =
-            start.is_rare() && !commands.may_be_one_job(&run.job, &DoubleStart::default());
+        let cannot_wait = start.has_period_over_a_day()
+            && !commands.may_be_one_job(&run.job, &DoubleStart::default());
         let is_proven = double_start.repeated || cannot_wait;
         is_proven.then_some(commands.other_job)
     }
 
     /// Compares an invocation with the first invocation on its machine. Used when the run is on
     /// another machine.
-    fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
+    fn find_two_commands_on_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
         let Pair { start, run, .. } = pair;
         // A run of an earlier version may have the same job id although its command differs.
         let may_differ = pair.runner.is_none() && start.identity.job.command != run.job.command;
-        let differs = may_differ || !pair.has_one_command();
-        let first_start = self.watch(pair, differs)?;
+        let differs = may_differ || !pair.has_same_command();
+        let first_start = self.record_start_on_machine(pair, differs)?;
 
         let origins = &mut self.evidence.origins;
         // A job with another id is the clearer example.
@@ -111,7 +118,7 @@ impl Observer<'_> {
             Some(known) if !differs || known.host == start.host() => known,
             _ => &start.identity.job,
         };
-        TwoCommands::of(start, first_start, other_job)
+        TwoCommands::from_starts(start, first_start, other_job)
     }
 }
 
@@ -162,7 +169,7 @@ mod tests {
                 let command = |line| format!("dump {}", number(minute, line));
                 key.run(&start("a", &command(0), minute), 0);
                 let mut second = start("a", &command(1), minute);
-                second.started = second.started + 2 * super::AT_ONCE;
+                second.started = second.started + 2 * super::CRON_LAUNCH_SPREAD;
                 key.arrive(&second);
             }
             key.state(181).advice().mismatch().is_some()

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::evidence::Observer;
-use super::recent::{SAME_TICK, are_together};
+use super::recent::{SAME_TICK, in_same_cron_minute};
 use super::remarks::Mismatch;
 use crate::lock::Holder;
 use crate::schedule::decision::due::ScheduledStart;
@@ -27,8 +27,10 @@ impl Observer<'_> {
         holders: &[Holder],
     ) -> Option<Mismatch> {
         // One host's cron may obey `CRON_TZ` while another's ignores it. Both are then on time.
-        let is_other_host = self.pair(start).is_none_or(|pair| !pair.has_one_host());
-        let has_other_zone = start.names_zone && is_other_host && start.is_punctual_somewhere();
+        let is_other_host = self
+            .pair_with_run(start)
+            .is_none_or(|pair| !pair.has_same_host());
+        let has_other_zone = start.names_zone && is_other_host && start.is_punctual_in_any_zone();
         // The time at which a person has run an interval job says nothing about its scheduler.
         let last_run = self.job.records.last_run();
         let follows_person = start.is_interval() && last_run.is_some_and(|run| run.is_manual);
@@ -45,22 +47,22 @@ impl Observer<'_> {
             return None;
         }
 
-        let record = self.job.records.record_or_add(start);
-        if start.is_interval() && start.started != record.started() {
+        let record = self.job.records.due_record_or_add(start);
+        if start.is_interval() && start.started != record.first_started_at() {
             // This invocation is better evidence than an early run.
-            record.remove_dropped(record.started());
+            record.remove_dropped_start(record.first_started_at());
         }
 
-        let last = record.dropped().last().copied();
+        let last = record.dropped_starts().last().copied();
         // A repeated call finds its own invocation recorded, and gets the same answer again.
         if last != Some(start.started) {
             // Of the hosts that start at the same tick, record only the first.
             if last.is_some_and(|last| is_same_tick(start, last)) {
                 return None;
             }
-            record.add_dropped(start.started);
+            record.add_dropped_start(start.started);
         }
-        let is_first_of_due_time = record.dropped().len() == 1;
+        let is_first_of_due_time = record.dropped_starts().len() == 1;
 
         // One report for each due time is enough. But if all invocations would be on time at
         // another offset from UTC, the scheduler meant each of them to run, so each is reported.
@@ -72,7 +74,7 @@ impl Observer<'_> {
     /// Records an invocation, and returns whether it is its host's only known invocation in the
     /// interval. Each host may start an interval job at a different time.
     fn is_only_start_of_host(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
-        let Some(pair) = self.pair(start) else {
+        let Some(pair) = self.pair_with_run(start) else {
             let running = renewing_run(holders);
             let host = match running {
                 Some(run) => Some(run.claimant.host.as_str()),
@@ -81,11 +83,11 @@ impl Observer<'_> {
             return host.is_some_and(|host| short_host(host) != start.host());
         };
 
-        if pair.has_one_host() || self.runs_too_often(start) {
+        if pair.has_same_host() || self.runs_too_often(start) {
             return false;
         }
-        let first_start = self.watch(&pair, true);
-        first_start.is_none_or(|first| are_together(first.at, start.started))
+        let first_start = self.record_start_on_machine(&pair, true);
+        first_start.is_none_or(|first| in_same_cron_minute(first.at, start.started))
     }
 
     /// Returns whether the last runs are, in total, half an interval ahead of schedule. Hosts that
@@ -96,7 +98,7 @@ impl Observer<'_> {
         let mut newest_first = records
             .iter()
             .rev()
-            .filter(|record| !record.is_intended())
+            .filter(|record| !record.is_first_start_intended())
             .map(|record| record.stamp.at);
         let Some(last) = newest_first.next() else {
             return false;
@@ -121,7 +123,7 @@ impl Observer<'_> {
             Some(run) => run.held,
             None => {
                 let last_duration = self.job.records.last_duration().unwrap_or_default();
-                self.job.age() + last_duration
+                self.job.time_since_done_or_created() + last_duration
             }
         }
     }
@@ -143,7 +145,9 @@ mod tests {
     use crate::schedule::{Every, Stage};
 
     fn dropped(key: &TestKey) -> Vec<HostTime> {
-        key.state(119).job.records.due_times()[0].dropped().to_vec()
+        key.state(119).job.records.due_times()[0]
+            .dropped_starts()
+            .to_vec()
     }
 
     #[test]
@@ -152,7 +156,7 @@ mod tests {
         key.arrive(&hourly(60));
         JobRecords::update(&mut key.rows, now(90), |records| {
             for minute in [80, 90] {
-                records.due_times_mut()[0].add_dropped(at(minute));
+                records.due_times_mut()[0].add_dropped_start(at(minute));
             }
         });
         key.check_in(&hourly(90), Stage::Granted(Token(1)), 90);
@@ -227,7 +231,8 @@ mod tests {
         let mut key = TestKey::default();
         let mut last_run = None;
         starts.into_iter().any(|(host, minute)| {
-            let start = start(&host, "report", minute).moved(Every::Interval(HOUR), at(minute));
+            let start =
+                start(&host, "report", minute).rescheduled(Every::Interval(HOUR), at(minute));
             if last_run.is_none_or(|ran| minute - ran >= 30) {
                 last_run = Some(minute);
                 key.run(&start, 0);

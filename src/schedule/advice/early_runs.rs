@@ -12,7 +12,7 @@ use crate::schedule::decision::due::ScheduledStart;
 use crate::schedule::decision::start::Trigger;
 
 /// How many runs in a row have to be early. Fewer may be hosts that take over from each other.
-const IN_A_ROW: usize = 3;
+const EARLY_RUNS_IN_A_ROW: usize = 3;
 
 impl Observer<'_> {
     pub(super) fn check_for_early_runs(&mut self, start: &ScheduledStart) {
@@ -20,10 +20,10 @@ impl Observer<'_> {
             return;
         }
 
-        let Some(last) = self.job.records.position(start) else {
+        let Some(last) = self.job.records.due_record_index(start) else {
             return;
         };
-        let Some(first) = last.checked_sub(IN_A_ROW) else {
+        let Some(first) = last.checked_sub(EARLY_RUNS_IN_A_ROW) else {
             return;
         };
         let records = &mut self.job.records.due_times_mut()[first..=last];
@@ -37,7 +37,7 @@ impl Observer<'_> {
             .windows(2)
             .all(|pair| is_early(&pair[0], &pair[1], start));
         if are_all_early {
-            for record in &mut records[IN_A_ROW - 1..] {
+            for record in &mut records[EARLY_RUNS_IN_A_ROW - 1..] {
                 record.mark_as_early_run();
             }
         }
@@ -53,27 +53,27 @@ fn is_early(earlier: &DueRecord, later: &DueRecord, start: &ScheduledStart) -> b
     let apart = later.stamp.at.since(earlier.stamp.at);
     let are_by_scheduler = [earlier, later]
         .iter()
-        .all(|record| !record.is_intended() && record.skew == 0);
+        .all(|record| !record.is_first_start_intended() && record.skew == 0);
 
     are_by_scheduler
-        && earlier.is_settled()
+        && earlier.is_done()
         && earlier.has_interval(interval)
         && apart < interval.saturating_sub(tolerance)
 }
 
 impl Advice<'_> {
     /// Returns [`Mismatch::TooOften`] if one of the last two runs was early.
-    pub(super) fn early_runs(&self) -> Option<Mismatch> {
+    pub(super) fn early_runs_mismatch(&self) -> Option<Mismatch> {
         let records = self.job.records.due_times();
         let mut last_two = records.iter().rev().take(2);
         if self.job.calendar.is_some() || !last_two.any(DueRecord::is_early_run) {
             return None;
         }
 
-        let recent = &records[records.len().saturating_sub(IN_A_ROW)..];
+        let recent = &records[records.len().saturating_sub(EARLY_RUNS_IN_A_ROW)..];
         Some(Mismatch::TooOften {
             interval: self.job.interval(),
-            runs: recent.iter().map(DueRecord::started).collect(),
+            runs: recent.iter().map(DueRecord::first_started_at).collect(),
         })
     }
 }

@@ -9,14 +9,15 @@ impl<'a> Advice<'a> {
     /// Returns the most important mismatch that has recurred or is current.
     pub(crate) fn mismatch(&self) -> Option<Mismatch> {
         self.current_clock_mismatch()
-            .or_else(|| self.two_jobs())
-            .or_else(|| self.repeated_runs())
-            .or_else(|| self.starts_at_wrong_times())
+            .or_else(|| self.two_jobs_mismatch())
+            .or_else(|| self.repeated_runs_mismatch())
+            .or_else(|| self.start_times_mismatch())
     }
 
     /// Returns a mismatch that was seen only once, or not at the last due times.
     pub(crate) fn occasional_mismatch(&self) -> Option<Mismatch> {
-        self.clock_mismatch().or_else(|| self.dropped_start())
+        self.clock_mismatch()
+            .or_else(|| self.dropped_start_mismatch())
     }
 
     /// Returns whether any recorded invocation has agreed with the store about the time.
@@ -52,15 +53,15 @@ impl<'a> Advice<'a> {
 
     /// Returns a difference of commands seen at one of the last two due times. The latest alone is not
     /// enough, because the other job may not have started yet.
-    pub(super) fn current_difference(&self) -> Option<&'a CommandDifference> {
+    pub(super) fn current_command_difference(&self) -> Option<&'a CommandDifference> {
         let difference = self.job.records.command_difference()?;
         let mut last_two = self.job.records.due_times().iter().rev().take(2);
         let is_current = last_two.any(|record| record.stamp.at == difference.last);
         is_current.then_some(difference)
     }
 
-    pub(super) fn two_jobs(&self) -> Option<Mismatch> {
-        let jobs = self.current_difference()?.jobs.clone()?;
+    pub(super) fn two_jobs_mismatch(&self) -> Option<Mismatch> {
+        let jobs = self.current_command_difference()?.jobs.clone()?;
         Some(Mismatch::Jobs(Box::new(jobs)))
     }
 }

@@ -1,7 +1,7 @@
 //! Decides which invocations report that their due time has no tries left.
 
 use super::evidence::Observer;
-use super::recent::are_together;
+use super::recent::in_same_cron_minute;
 use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
@@ -13,27 +13,29 @@ impl Observer<'_> {
     /// failure. A later invocation may be a person's "run now", or a line that starts every minute.
     /// So only the first invocation within the grace reports, and after the grace one invocation
     /// every half hour.
-    pub(super) fn reports_last_try(&mut self, start: &ScheduledStart) -> bool {
-        let Some(record) = self.job.records.record(start) else {
+    pub(super) fn claim_out_of_tries_report(&mut self, start: &ScheduledStart) -> bool {
+        let Some(record) = self.job.records.due_record(start) else {
             return false;
         };
 
         let last_run = self.job.records.run_for(start).map(|run| run.started);
-        if are_together(last_run.unwrap_or(record.started()), start.started) {
+        if in_same_cron_minute(last_run.unwrap_or(record.first_started_at()), start.started) {
             return false;
         }
 
-        if self.is_last_try_reported(start, record) {
+        if self.is_out_of_tries_reported(start, record) {
             return false;
         }
-        self.evidence.origins.report_last_try(start.started);
+        self.evidence
+            .origins
+            .note_out_of_tries_reported(start.started);
         true
     }
 
     /// Returns whether another invocation's report is recent enough for this invocation to stay
     /// silent.
-    fn is_last_try_reported(&self, start: &ScheduledStart, record: &DueRecord) -> bool {
-        let Some(reported_at) = self.evidence.origins.last_try_reported() else {
+    fn is_out_of_tries_reported(&self, start: &ScheduledStart, record: &DueRecord) -> bool {
+        let Some(reported_at) = self.evidence.origins.out_of_tries_reported_at() else {
             return false;
         };
         // A repeated call finds its own invocation recorded, and gets the same answer again.
@@ -46,7 +48,7 @@ impl Observer<'_> {
             self.job.is_past_grace(due_time, reported_at)
                 && start.started.since(reported_at) < HOUR / 2
         } else {
-            reported_at >= record.started()
+            reported_at >= record.first_started_at()
         }
     }
 }

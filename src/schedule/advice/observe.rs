@@ -28,10 +28,10 @@ impl Observer<'_> {
         // A person may start any command at any time.
         if !start.trigger.is_manual() {
             if stage == Stage::Arriving {
-                self.note_second_line(start);
+                self.mark_intended_if_second_line(start);
                 let skip_reason = decision.skip_reason.as_ref();
                 let is_out_of_tries = skip_reason.is_some_and(SkipReason::is_out_of_tries);
-                remarks.reports_last_try = is_out_of_tries && self.reports_last_try(start);
+                remarks.reports_last_try = is_out_of_tries && self.claim_out_of_tries_report(start);
             }
 
             if let Some(skip_reason) = &decision.skip_reason
@@ -45,7 +45,7 @@ impl Observer<'_> {
             }
         }
 
-        if let Some(token) = decision.begins_run(stage) {
+        if let Some(token) = decision.token_of_new_run(stage) {
             self.observe_run(start, token);
         }
         if !start.trigger.is_manual() {
@@ -88,15 +88,15 @@ impl Observer<'_> {
         // failure.
         if !start.trigger.is_manual() {
             self.check_for_two_jobs_at_takeover(start);
-            self.note_preference(start);
+            self.note_absent_favourite(start);
         }
 
         // This invocation may have been recorded as dropped before it took over. Remove that
         // record.
         if !self.job.records.has_begun(start, token)
-            && let Some(index) = self.job.records.position(start)
+            && let Some(index) = self.job.records.due_record_index(start)
         {
-            self.job.records.due_times_mut()[index].remove_dropped(start.started);
+            self.job.records.due_times_mut()[index].remove_dropped_start(start.started);
         }
 
         let identity = &start.identity;

@@ -1,7 +1,7 @@
 //! Compares an invocation that skipped the job with the run for the same due time.
 
 use super::evidence::Observer;
-use crate::records::origins::{Difference, Start};
+use crate::records::origins::{Difference, WatchedStart};
 use crate::records::{JobIdentity, Origin, Run};
 use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
@@ -22,7 +22,7 @@ impl Pair<'_> {
     }
 
     /// Returns whether the commands are equal, or differ only in the names of their hosts.
-    pub(super) fn has_one_command(&self) -> bool {
+    pub(super) fn has_same_command(&self) -> bool {
         if let Some((own, runner)) = self.origins() {
             return own.command == runner.command || own.anonymous == runner.anonymous;
         }
@@ -32,7 +32,7 @@ impl Pair<'_> {
         own.id == ran.id || (own.command == ran.command && own.schema == ran.schema)
     }
 
-    pub(super) fn has_one_program(&self) -> bool {
+    pub(super) fn has_same_program(&self) -> bool {
         if let Some((own, runner)) = self.origins() {
             return own.program == runner.program;
         }
@@ -42,7 +42,7 @@ impl Pair<'_> {
         own.program() == ran.program() && own.schema == ran.schema
     }
 
-    pub(super) fn has_one_host(&self) -> bool {
+    pub(super) fn has_same_host(&self) -> bool {
         match self.origins() {
             Some((own, runner)) => own.machine == runner.machine,
             None => self.start.host() == self.run.job.host,
@@ -51,7 +51,7 @@ impl Pair<'_> {
 
     /// Returns whether two hosts have different commands for one program.
     pub(super) fn are_variants(&self) -> bool {
-        self.has_one_program() && !self.has_one_host() && !self.has_one_command()
+        self.has_same_program() && !self.has_same_host() && !self.has_same_command()
     }
 
     /// Returns the job that ran, and the one that did not.
@@ -62,7 +62,7 @@ impl Pair<'_> {
 
 impl Observer<'_> {
     /// Pairs an invocation with the last run, if that was for its due time.
-    pub(super) fn pair<'a>(&self, start: &'a ScheduledStart) -> Option<Pair<'a>> {
+    pub(super) fn pair_with_run<'a>(&self, start: &'a ScheduledStart) -> Option<Pair<'a>> {
         let run = self.job.records.run_for(start)?;
         let runner = self.evidence.origins.origin_of_run(&run.job);
         Some(Pair { start, run, runner })
@@ -71,7 +71,11 @@ impl Observer<'_> {
     /// Records the pair's invocation under its machine, because a second crontab line may be on a
     /// machine that never wins the lock. Returns that machine's first recorded invocation for the
     /// due time.
-    pub(super) fn watch(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
+    pub(super) fn record_start_on_machine(
+        &mut self,
+        pair: &Pair<'_>,
+        differs: bool,
+    ) -> Option<WatchedStart> {
         let Pair { start, run, .. } = pair;
         let difference = if !differs {
             Difference::None
@@ -82,12 +86,12 @@ impl Observer<'_> {
         };
 
         let origins = &mut self.evidence.origins;
-        origins.watch(run.due, start.identity.origin?, start.started, difference)
+        origins.record_skipped_start(run.due, start.identity.origin?, start.started, difference)
     }
 
     /// Marks an invocation as intended if its host has just run the job from another crontab line.
     /// The user wants both runs, so the second does not mean that hosts disagree about the time.
-    pub(super) fn note_second_line(&mut self, start: &ScheduledStart) {
+    pub(super) fn mark_intended_if_second_line(&mut self, start: &ScheduledStart) {
         let Some(origin) = start.identity.origin else {
             return;
         };
@@ -99,7 +103,10 @@ impl Observer<'_> {
         let is_soon_after =
             line != start.stamp().line && start.due_at.since(earlier.stamp.at) <= HOUR;
         if is_soon_after && self.evidence.origins.has_run_on(line, origin.machine) {
-            self.job.records.record_or_add(start).set_intended(true);
+            self.job
+                .records
+                .due_record_or_add(start)
+                .set_first_start_intended(true);
         }
     }
 }

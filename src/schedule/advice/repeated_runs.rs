@@ -9,7 +9,7 @@ use crate::schedule::decision::due::{HOUR, default_grace};
 impl Advice<'_> {
     /// Returns a mismatch if at least two runs came too soon after the previous run, including one
     /// of the last two runs. A single such run may be due to an edit or a change of time zone.
-    pub(super) fn repeated_runs(&self) -> Option<Mismatch> {
+    pub(super) fn repeated_runs_mismatch(&self) -> Option<Mismatch> {
         // An interval has no due times to disagree about.
         self.job.calendar.as_ref()?;
 
@@ -36,7 +36,7 @@ impl Advice<'_> {
             .iter()
             .filter(|record| {
                 let has_wrong_clock = store_is_right && record.skew != 0;
-                record.is_settled() && !record.is_intended() && !has_wrong_clock
+                record.is_done() && !record.is_first_start_intended() && !has_wrong_clock
             })
             .collect()
     }
@@ -80,7 +80,7 @@ mod tests {
         let mut key = TestKey::default();
         run_in(&mut key, "UTC", 24);
         run_in(&mut key, "Etc/GMT+1", 25);
-        assert_eq!(key.state(25 * 60).advice().repeated_runs(), None);
+        assert_eq!(key.state(25 * 60).advice().repeated_runs_mismatch(), None);
         run_in(&mut key, "UTC", 26);
         let expected = Mismatch::Hosts {
             runs: vec![
@@ -89,10 +89,13 @@ mod tests {
             ],
             have_same_fields: true,
         };
-        assert_eq!(key.state(26 * 60).advice().repeated_runs(), Some(expected));
+        assert_eq!(
+            key.state(26 * 60).advice().repeated_runs_mismatch(),
+            Some(expected)
+        );
 
         run_in(&mut key, "UTC", 48);
         run_in(&mut key, "UTC", 50);
-        assert_eq!(key.state(50 * 60).advice().repeated_runs(), None);
+        assert_eq!(key.state(50 * 60).advice().repeated_runs_mismatch(), None);
     }
 }

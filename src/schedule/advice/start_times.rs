@@ -17,7 +17,7 @@ const EXAMPLES: usize = 4;
 
 impl<'a> Advice<'a> {
     /// Describes the invocations if they keep coming at the wrong times.
-    pub(super) fn starts_at_wrong_times(&self) -> Option<Mismatch> {
+    pub(super) fn start_times_mismatch(&self) -> Option<Mismatch> {
         if !self.are_starts_wrong() {
             return None;
         }
@@ -25,7 +25,7 @@ impl<'a> Advice<'a> {
     }
 
     /// Describes the invocations if even one was dropped at the last two due times.
-    pub(super) fn dropped_start(&self) -> Option<Mismatch> {
+    pub(super) fn dropped_start_mismatch(&self) -> Option<Mismatch> {
         if count_dropped(&self.latest_records(2)) == 0 {
             return None;
         }
@@ -33,7 +33,7 @@ impl<'a> Advice<'a> {
     }
 
     fn describe_latest_starts(&self) -> Mismatch {
-        self.early_runs()
+        self.early_runs_mismatch()
             .unwrap_or_else(|| self.describe_starts(self.job.calendar.as_ref()))
     }
 
@@ -50,10 +50,13 @@ impl<'a> Advice<'a> {
             return false;
         };
         // If the invocations have stopped altogether, that is why the job is overdue.
-        let usual_pause = last.started().since(previous.started()).max(DAY);
+        let usual_pause = last
+            .first_started_at()
+            .since(previous.first_started_at())
+            .max(DAY);
         let have_stopped = self.job.now > last.last_start() + (usual_pause + HOUR);
         let are_late = self.is_late(previous) && self.is_late(last);
-        !have_stopped && (are_dropped || are_late || self.are_starts_rare())
+        !have_stopped && (are_dropped || are_late || self.are_starts_too_rare())
     }
 
     /// Returns the last `count` records of due times under the latest crontab line, oldest first.
@@ -71,7 +74,10 @@ impl<'a> Advice<'a> {
     /// Returns whether the first invocation of a due time came from the scheduler, and after the
     /// grace.
     fn is_late(&self, record: &DueRecord) -> bool {
-        !record.is_intended() && self.job.is_past_grace(record.stamp.at, record.started())
+        !record.is_first_start_intended()
+            && self
+                .job
+                .is_past_grace(record.stamp.at, record.first_started_at())
     }
 
     /// Returns the host and the time of the last recorded invocation that no success has followed.
@@ -80,7 +86,7 @@ impl<'a> Advice<'a> {
             .records
             .due_times()
             .iter()
-            .filter(|record| !record.is_settled() || !record.dropped().is_empty())
+            .filter(|record| !record.is_done() || !record.dropped_starts().is_empty())
             .map(|record| (&*record.host, record.last_start()))
             .max_by_key(|(_, at)| *at)
     }
@@ -93,7 +99,7 @@ impl<'a> Advice<'a> {
     }
 
     /// Returns whether each of the last two invocations followed a due time that had no invocation.
-    fn are_starts_rare(&self) -> bool {
+    fn are_starts_too_rare(&self) -> bool {
         let [first, second, third] = self.latest_records(3)[..] else {
             return false;
         };
@@ -104,7 +110,7 @@ impl<'a> Advice<'a> {
             .iter()
             .all(|record| self.job.every().due_time_of(record.stamp.at) == record.stamp.at);
         // Manual runs and resolutions say nothing about the scheduler.
-        let are_by_people = second.is_intended() && third.is_intended();
+        let are_by_people = second.is_first_start_intended() && third.is_first_start_intended();
 
         fit_calendar
             && !are_by_people
@@ -151,8 +157,8 @@ impl DueRecord {
     /// Returns the time of the last recorded invocation, by the store's clock. A slightly early
     /// invocation counts as being at its due time.
     fn last_start(&self) -> StoreTime {
-        let mut last = self.started().max(self.stamp.at);
-        if let Some(dropped) = self.dropped().last() {
+        let mut last = self.first_started_at().max(self.stamp.at);
+        if let Some(dropped) = self.dropped_starts().last() {
             last = last.max(*dropped);
         }
         last.corrected_for(self.skew)
@@ -160,19 +166,24 @@ impl DueRecord {
 
     /// Returns the first invocation, unless a person made it, and then the dropped ones.
     fn starts_by_scheduler(&self) -> impl Iterator<Item = HostTime> {
-        let first = (!self.is_intended()).then(|| self.started());
-        first.into_iter().chain(self.dropped().iter().copied())
+        let first = (!self.is_first_start_intended()).then(|| self.first_started_at());
+        first
+            .into_iter()
+            .chain(self.dropped_starts().iter().copied())
     }
 }
 
 fn count_dropped(records: &[&DueRecord]) -> usize {
-    records.iter().map(|record| record.dropped().len()).sum()
+    records
+        .iter()
+        .map(|record| record.dropped_starts().len())
+        .sum()
 }
 
 /// Returns the nearest other offset from UTC, in seconds, at which each invocation is punctual.
 /// Whole hours come before half hours.
 fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32> {
-    let own = calendar.offset(*starts.last()?);
+    let own = calendar.utc_offset(*starts.last()?);
 
     // The zones of the world lie between -12:00 and +14:00.
     let mut offsets = Vec::from_iter((-24..=28).map(|half_hours| half_hours * 1800));
@@ -194,7 +205,7 @@ fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32>
 /// Returns whether an invocation came within a minute of a due time. The invocation may be early,
 /// because the host's clock may be a little behind the scheduler's.
 fn is_punctual(started: HostTime, calendar: &Calendar) -> bool {
-    calendar.next(started - MINUTE) <= started + MINUTE
+    calendar.next_after(started - MINUTE) <= started + MINUTE
 }
 
 #[cfg(test)]

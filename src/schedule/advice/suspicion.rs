@@ -19,15 +19,15 @@ use crate::system::moment::HostTime;
 
 /// For this long after a suspicion arises, a new command joins it instead of raising another. The
 /// command's host may have been switched off at first.
-const SETTLING: Duration = DAY.saturating_mul(7);
+const JOINING_PERIOD: Duration = DAY.saturating_mul(7);
 
 /// How long the hosts must agree on the command before a suspicion can be dropped. A shorter
 /// agreement may only mean that a host was switched off during a deployment.
-const PAUSE: Duration = DAY.saturating_mul(2);
+const MIN_AGREEMENT: Duration = DAY.saturating_mul(2);
 
 /// How long a variant of a frequent job must go unseen before the hosts count as agreeing. A
 /// variant is seen only when a host with another command wins the lock, which is up to chance.
-const ABSENCE: Duration = HOUR.saturating_mul(3);
+const MIN_ABSENCE: Duration = HOUR.saturating_mul(3);
 
 impl Suspicion {
     fn is_about(&self, jobs: &[JobIdentity; 2]) -> bool {
@@ -35,20 +35,26 @@ impl Suspicion {
         jobs.iter().all(|job| ids.contains(&job.id))
     }
 
-    fn has_one_id(&self) -> bool {
-        have_one_id(&self.jobs)
+    fn has_equal_ids(&self) -> bool {
+        have_equal_ids(&self.jobs)
     }
 
     /// Returns whether to replace this suspicion with a new one, now that `command_count` variants
     /// are known, among them `jobs`. That is so if `jobs` are better examples, or if there are more
     /// variants than before and it is too late for them to join.
-    fn is_outgrown_by(&self, jobs: &[JobIdentity; 2], count: usize, due_time: HostTime) -> bool {
+    fn should_be_replaced(
+        &self,
+        jobs: &[JobIdentity; 2],
+        command_count: usize,
+        due_time: HostTime,
+    ) -> bool {
         // Different ids are better examples than equal ones. But a printed suspicion is kept: its
         // examples change with each invocation, so it may have been printed with different ids.
-        let is_clearer = !self.is_printed() && self.has_one_id() && !have_one_id(jobs);
-        let has_settled = due_time.since(self.first) > SETTLING;
-        let has_more_commands = count > self.count;
-        is_clearer || (has_settled && has_more_commands)
+        let has_better_examples =
+            !self.is_printed() && self.has_equal_ids() && !have_equal_ids(jobs);
+        let is_past_joining_period = due_time.since(self.first) > JOINING_PERIOD;
+        let has_more_commands = command_count > self.count;
+        has_better_examples || (is_past_joining_period && has_more_commands)
     }
 }
 
@@ -56,7 +62,9 @@ impl<'a> Advice<'a> {
     /// Returns the suspicion while hosts still invoke both commands, unless two jobs are proven.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
         let suspicion = self.evidence.variants.suspicion()?;
-        if !self.job.records.is_recent(suspicion.last) || self.two_jobs().is_some() {
+        if !self.job.records.is_recent_due_time(suspicion.last)
+            || self.two_jobs_mismatch().is_some()
+        {
             return None;
         }
         Some(suspicion)
@@ -70,7 +78,7 @@ impl Observer<'_> {
     ///
     /// A job id ignores dates, so it identifies a command across days. If the two ids are equal,
     /// the commands may differ only by a date, so they count only if their exact texts persist.
-    pub(super) fn follow_variants(
+    pub(super) fn track_variants(
         &mut self,
         due_time: HostTime,
         jobs: [JobIdentity; 2],
@@ -78,7 +86,7 @@ impl Observer<'_> {
     ) {
         self.forget_old_variants(due_time, &jobs);
 
-        let commands = if have_one_id(&jobs) {
+        let commands = if have_equal_ids(&jobs) {
             let Some(texts) = texts else { return };
             Commands::Texts(texts)
         } else {
@@ -91,7 +99,7 @@ impl Observer<'_> {
         };
 
         let variants = &mut self.evidence.variants;
-        let count = variants
+        let lasting_commands = variants
             .add(commands, due_time)
             .into_iter()
             .filter(|first_seen| due_time.since(*first_seen) >= harmless_for)
@@ -99,14 +107,16 @@ impl Observer<'_> {
 
         // While commands with different ids still occur, a pair with equal ids must not displace a
         // suspicion about them.
-        let has_clearer = variants.has_different_ids()
+        let suspects_different_ids = variants.has_different_ids()
             && variants
                 .suspicion()
-                .is_some_and(|known| !known.has_one_id());
-        let is_weaker_evidence = have_one_id(&jobs) && has_clearer;
-        if count >= 2 && !is_weaker_evidence {
-            variants.drop_suspicion_if(|known| known.is_outgrown_by(&jobs, count, due_time));
-            variants.suspect(jobs, count, due_time);
+                .is_some_and(|known| !known.has_equal_ids());
+        let is_weaker_evidence = have_equal_ids(&jobs) && suspects_different_ids;
+        if lasting_commands >= 2 && !is_weaker_evidence {
+            variants.drop_suspicion_if(|known| {
+                known.should_be_replaced(&jobs, lasting_commands, due_time)
+            });
+            variants.raise_suspicion(jobs, lasting_commands, due_time);
         }
     }
 
@@ -116,36 +126,38 @@ impl Observer<'_> {
         let variants = &mut self.evidence.variants;
         let records = &self.job.records;
 
-        let still_differ = variants.last_seen().is_some_and(|it| records.is_recent(it));
+        let still_differ = variants
+            .last_seen()
+            .is_some_and(|last| records.is_recent_due_time(last));
         let have_just_differed = variants
             .last_seen_by_id()
-            .is_some_and(|last| due_time.since(last) < ABSENCE);
-        let has_kept_any = variants.keep_commands(|last| {
-            records.is_recent(last) || (still_differ && due_time.since(last) < ABSENCE)
+            .is_some_and(|last| due_time.since(last) < MIN_ABSENCE);
+        let has_kept_any = variants.retain_recent_commands(|last| {
+            records.is_recent_due_time(last) || (still_differ && due_time.since(last) < MIN_ABSENCE)
         });
 
         // Dropping the old suspicion lets `jobs` raise a new one, with a warning of its own.
         let have_agreed = !has_kept_any && !have_just_differed;
         if have_agreed {
             variants.drop_suspicion_if(|known| {
-                due_time.since(known.last) > PAUSE && !known.is_about(jobs)
+                due_time.since(known.last) > MIN_AGREEMENT && !known.is_about(jobs)
             });
         }
     }
 
     /// Returns the suspicion for this invocation to print, unless another has printed it. Records
     /// the claim, so that no other invocation prints it too.
-    pub(super) fn print_suspicion(&mut self, start: &ScheduledStart) -> Option<Suspicion> {
+    pub(super) fn claim_suspicion_to_print(&mut self, start: &ScheduledStart) -> Option<Suspicion> {
         // No released version warns about commands that differ only in long numbers, such as an
         // address for each host. Keep it so, or an upgrade would make cron send mail.
-        if self.advice().suspicion()?.has_one_id() {
+        if self.advice().suspicion()?.has_equal_ids() {
             return None;
         }
         self.evidence.variants.claim_printing(start.started)
     }
 }
 
-fn have_one_id([one, other]: &[JobIdentity; 2]) -> bool {
+fn have_equal_ids([one, other]: &[JobIdentity; 2]) -> bool {
     one.id == other.id
 }
 

@@ -60,11 +60,13 @@ impl Forgery {
         JobRecords::update(rows, now(minute), |records| {
             records.set_command_difference(self.difference.clone());
             if let Some(record) = records.due_times_mut().last_mut() {
-                for at in record.dropped().to_vec() {
-                    record.remove_dropped(at);
+                for at in record.dropped_starts().to_vec() {
+                    record.remove_dropped_start(at);
                 }
-                self.dropped.iter().for_each(|at| record.add_dropped(*at));
-                record.set_intended(self.manual);
+                self.dropped
+                    .iter()
+                    .for_each(|at| record.add_dropped_start(*at));
+                record.set_first_start_intended(self.manual);
             }
         });
     }
@@ -104,7 +106,7 @@ prop_compose! {
             origins.begin_run(run.identity.origin, &run.identity.job, run.stamp().line);
         }
         for (origin, at, differs) in machines {
-            origins.watch(due, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
+            origins.record_skipped_start(due, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
         }
         if let Some(job) = other {
             origins.set_skipped_job(job);
@@ -113,7 +115,7 @@ prop_compose! {
             origins.set_double_start(DoubleStart { due, commands: [one.command, other.command], repeated });
         }
         if let Some(started) = out_of_tries {
-            origins.report_last_try(started);
+            origins.note_out_of_tries_reported(started);
         }
         origins
     }
@@ -130,8 +132,8 @@ prop_compose! {
             variants.add(Commands::Ids([job.id; 2]), last);
         }
         if let Some((jobs, first, last)) = suspicion {
-            variants.suspect(jobs.clone(), 0, first);
-            variants.suspect(jobs, 0, last);
+            variants.raise_suspicion(jobs.clone(), 0, first);
+            variants.raise_suspicion(jobs, 0, last);
         }
         variants
     }
@@ -189,14 +191,14 @@ fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], StartDecisions)> {
         let mut start =
             start_of_any_line(HOSTS[step.host], fields, COMMANDS[step.command], started);
         if LINES[step.line].is_none() {
-            start = start.moved(Every::Interval(start.period()), start.started);
+            start = start.rescheduled(Every::Interval(start.period()), start.started);
         }
         start.policy.tries = step.tries;
         if step.is_manual {
             start.trigger = Trigger::Terminal;
         }
 
-        let stored = crate::schedule::ScheduleState::of(&key.rows, now(minute));
+        let stored = crate::schedule::ScheduleState::from_rows(&key.rows, now(minute));
         let on_arrival = stored.map_or(0, |state| state.job.records.due_times().len());
         let arrived = key.check_in(&start, Stage::Arriving, minute);
         let remembered = [on_arrival, key.state(minute).job.records.due_times().len()];

@@ -29,7 +29,7 @@ impl Observer<'_> {
     /// Returns the mismatch if this invocation is the one to report it: the first of its due time
     /// for which the difference is certain.
     pub(super) fn check_for_two_jobs(&mut self, start: &ScheduledStart) -> Option<Mismatch> {
-        let pair = self.pair(start)?;
+        let pair = self.pair_with_run(start)?;
         // A person may run any command under the key.
         if pair.run.is_manual {
             return None;
@@ -41,22 +41,23 @@ impl Observer<'_> {
 
         // The ids ignore dates.
         let has_one_id = pair.run.job.id == start.identity.job.id;
-        if pair.has_one_command() || pair.are_variants() || has_one_id {
+        if pair.has_same_command() || pair.are_variants() || has_one_id {
             return None;
         }
 
-        let cannot_wait = start.is_rare() && self.is_next_in_a_loop(&pair);
+        let cannot_wait = start.has_period_over_a_day() && self.looks_like_script_loop(&pair);
         self.record_difference(&pair, start.identity.job.clone(), cannot_wait)
     }
 
     /// Returns whether the run's host is starting the key again, as a script with a loop does. A
     /// line with `--grace` may start all day long, and its command may be edited meanwhile. For
     /// such a line, only an invocation right after the run counts.
-    fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
+    fn looks_like_script_loop(&self, pair: &Pair<'_>) -> bool {
         let start = pair.start;
         let asks_once = start.policy.grace.is_none() && start.is_on_time();
-        let follows_run = pair.run.end.is_closed() && self.job.age() < MINUTE;
-        pair.has_one_host() && start.trigger != Trigger::Reboot && (asks_once || follows_run)
+        let follows_run =
+            pair.run.end.is_closed() && self.job.time_since_done_or_created() < MINUTE;
+        pair.has_same_host() && start.trigger != Trigger::Reboot && (asks_once || follows_run)
     }
 
     /// Tracks the commands of an invocation and of the run for its due time, if they are variants.
@@ -66,7 +67,7 @@ impl Observer<'_> {
         start: &ScheduledStart,
         may_print: bool,
     ) -> Option<Suspicion> {
-        let pair = self.pair(start)?;
+        let pair = self.pair_with_run(start)?;
         if pair.run.is_manual || !pair.are_variants() {
             return None;
         }
@@ -74,10 +75,10 @@ impl Observer<'_> {
         let texts = pair
             .origins()
             .map(|(own, runner)| [runner.anonymous, own.anonymous]);
-        self.follow_variants(pair.run.due, pair.jobs(), texts);
+        self.track_variants(pair.run.due, pair.jobs(), texts);
 
         if may_print {
-            self.print_suspicion(start)
+            self.claim_suspicion_to_print(start)
         } else {
             None
         }
@@ -86,7 +87,7 @@ impl Observer<'_> {
     /// Looks at an invocation that is about to run the job after a run for the same due time has
     /// failed.
     pub(super) fn check_for_two_jobs_at_takeover(&mut self, start: &ScheduledStart) {
-        if let Some(pair) = self.pair(start)
+        if let Some(pair) = self.pair_with_run(start)
             && !pair.run.is_manual
             && let Some(other_job) = self.prove_two_jobs(&pair)
         {
@@ -115,7 +116,7 @@ impl Observer<'_> {
         let is_reported_for_due_time = was_certain && difference.last == run.due;
         // A difference stores only a few ids, so an unknown id must not replace a proven
         // difference.
-        if !is_certain && self.advice().two_jobs().is_some() {
+        if !is_certain && self.advice().two_jobs_mismatch().is_some() {
             return None;
         }
 
@@ -142,8 +143,8 @@ impl Observer<'_> {
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
         // If hosts differ again after a pause, assume a new deployment.
-        let is_recent = self.advice().current_difference().is_some();
-        let comes_again = same_commands && (pair.has_one_host() || is_recent);
+        let is_recent = self.advice().current_command_difference().is_some();
+        let comes_again = same_commands && (pair.has_same_host() || is_recent);
         (same_due_time || comes_again).then_some(difference)
     }
 }
@@ -155,9 +156,9 @@ fn are_two_jobs(pair: &Pair<'_>, difference: &CommandDifference) -> bool {
     let skipped = &start.identity.job;
     let other_schema = skipped.schema != run.job.schema;
 
-    let same_host = pair.has_one_host();
+    let same_host = pair.has_same_host();
     let started_together = start.started.since(run.started) < MINUTE;
-    let two_lines_on_one_host = same_host && started_together && !pair.has_one_program();
+    let two_lines_on_one_host = same_host && started_together && !pair.has_same_program();
 
     // A host has one version at a time, so on a single host a second due time is proof enough.
     let same_commands = difference.includes(skipped) && difference.includes(&run.job);
@@ -237,7 +238,7 @@ mod tests {
         let is_reported = |fields, host, delay: u32, grace| {
             let start = |host, command, minute| {
                 let mut scheduled = start(host, command, minute)
-                    .moved(start_of_line(host, fields, minute).every, at(minute));
+                    .rescheduled(start_of_line(host, fields, minute).every, at(minute));
                 scheduled.policy.grace = grace;
                 scheduled
             };

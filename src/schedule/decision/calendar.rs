@@ -39,7 +39,7 @@ impl Calendar {
     }
 
     /// Returns the calendar in `zone`, unless it has a zone of its own.
-    pub(crate) fn or_in(&self, zone: &TimeZone) -> Self {
+    pub(crate) fn with_default_zone(&self, zone: &TimeZone) -> Self {
         self.in_zone(self.zone.as_ref().unwrap_or(zone).clone())
     }
 
@@ -66,25 +66,29 @@ impl Calendar {
     }
 
     /// Returns the zone's offset from UTC at a moment, in seconds.
-    pub(in crate::schedule) fn offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
+    pub(in crate::schedule) fn utc_offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
         let moment = Timestamp::from_millisecond(moment.unix_millis()).unwrap_or(Timestamp::MAX);
         self.zone().to_offset(moment).seconds()
     }
 
     /// Returns the offset from UTC, if the zone has no name by which another host could find it.
-    pub(in crate::schedule) fn nameless_offset(&self, moment: HostTime) -> Option<i32> {
+    pub(in crate::schedule) fn offset_of_unnamed_zone(&self, moment: HostTime) -> Option<i32> {
         match self.zone().iana_name() {
             Some(_) => None,
-            None => Some(self.offset(moment)),
+            None => Some(self.utc_offset(moment)),
         }
     }
 
     /// Gives a calendar without a zone the fixed `offset` that was recorded for `moment`. Keeps the local
     /// zone if it has the same offset then, because a real zone also knows when the clocks change.
-    pub(in crate::schedule) fn or_at_offset(self, offset: Option<i32>, moment: HostTime) -> Self {
+    pub(in crate::schedule) fn with_default_offset(
+        self,
+        offset: Option<i32>,
+        moment: HostTime,
+    ) -> Self {
         if self.zone.is_none()
             && let Some(seconds) = offset
-            && seconds != self.offset(moment)
+            && seconds != self.utc_offset(moment)
             && let Ok(offset) = Offset::from_seconds(seconds)
         {
             return self.in_zone(TimeZone::fixed(offset));
@@ -93,24 +97,24 @@ impl Calendar {
     }
 
     /// Returns the last due time at or before `moment`.
-    pub(crate) fn last<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
-        let of_each_line = self.search(moment, |line, from| {
+    pub(crate) fn last_at_or_before<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
+        let of_each_line = self.search_each_line(moment, |line, from| {
             line.find_previous_occurrence(from, true).ok()
         });
         of_each_line.max().unwrap_or(moment)
     }
 
     /// Returns the first due time after `moment`.
-    pub(crate) fn next<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
-        let of_each_line = self.search(moment, |line, from| {
+    pub(crate) fn next_after<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
+        let of_each_line = self.search_each_line(moment, |line, from| {
             line.find_next_occurrence(from, false).ok()
         });
         of_each_line.min().unwrap_or(Moment::MAX)
     }
 
     /// Returns the shortest and the longest time between two due times, without changes of clocks.
-    pub(crate) fn gaps(&self) -> (Duration, Duration) {
-        let times = self.in_zone(TimeZone::UTC).sample();
+    pub(crate) fn min_and_max_period(&self) -> (Duration, Duration) {
+        let times = self.in_zone(TimeZone::UTC).sample_due_times();
         let gaps = times.windows(2).map(|pair| pair[1].since(pair[0]));
         let shortest = gaps.clone().min().unwrap_or_default();
         let longest = gaps.max().unwrap_or_default();
@@ -129,29 +133,30 @@ impl Calendar {
         let other = other.in_zone(TimeZone::UTC);
 
         // A line has the same times on each of its days, and four years include every kind of day.
-        let days = (0..1461).map(|day| own.next(SAMPLE_START + Duration::from_secs(day * 86_400)));
-        own.sample()
+        let days =
+            (0..1461).map(|day| own.next_after(SAMPLE_START + Duration::from_secs(day * 86_400)));
+        own.sample_due_times()
             .into_iter()
             .chain(days)
-            .all(|time| other.next((time - delay).just_before()) <= time)
+            .all(|time| other.next_after((time - delay).just_before()) <= time)
     }
 
     /// Returns whether the times come in series that last at most `length`, with more than `pause` between them.
-    pub(crate) fn comes_in_bursts(&self, length: Duration, pause: Duration) -> bool {
-        let times = self.in_zone(TimeZone::UTC).sample();
+    pub(crate) fn comes_in_bursts(&self, max_duration: Duration, pause: Duration) -> bool {
+        let times = self.in_zone(TimeZone::UTC).sample_due_times();
         times
             .chunk_by(|one, next| next.since(*one) <= pause)
-            .all(|burst| burst[burst.len() - 1].since(burst[0]) <= length)
+            .all(|burst| burst[burst.len() - 1].since(burst[0]) <= max_duration)
     }
 
     /// Returns 25 due times in a row, or more if they lie within eight days.
-    fn sample(&self) -> Vec<HostTime> {
+    fn sample_due_times(&self) -> Vec<HostTime> {
         let end = SAMPLE_START + Duration::from_secs(8 * 86_400);
 
         let mut times = Vec::new();
         let mut time = SAMPLE_START;
         while times.len() < 1500 {
-            time = self.next(time);
+            time = self.next_after(time);
             if times.len() >= 25 && time >= end {
                 break;
             }
@@ -161,7 +166,7 @@ impl Calendar {
     }
 
     /// Returns the due time that `find` finds from `moment` in each line.
-    fn search<C: Clock>(
+    fn search_each_line<C: Clock>(
         &self,
         moment: Moment<C>,
         find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
@@ -294,13 +299,16 @@ mod tests {
         for line in table.lines() {
             let cells: Vec<&str> = line.split('|').map(str::trim).collect();
             let calendar: Calendar = cells[0].parse().expect(line);
-            let calendar = calendar.or_in(&berlin);
+            let calendar = calendar.with_default_zone(&berlin);
             let [start, last, next] = [1, 2, 3].map(|cell| {
                 let moment: Timestamp = format!("2027-{}", cells[cell]).parse().expect(line);
                 HostTime::from_unix_millis(moment.as_millisecond())
             });
             assert_eq!(
-                (calendar.last(start), calendar.next(start)),
+                (
+                    calendar.last_at_or_before(start),
+                    calendar.next_after(start)
+                ),
                 (last, next),
                 "{line}"
             );

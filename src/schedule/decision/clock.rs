@@ -44,7 +44,7 @@ impl HostClock {
             // The invocation gets the due time that it has by the store's clock.
             Self::Wrong { skew, .. } => {
                 let started = start.started.corrected_for(skew);
-                start.moved(start.every.clone(), started.taken_as_host_time())
+                start.rescheduled(start.every.clone(), started.taken_as_host_time())
             }
         }
     }
@@ -68,7 +68,7 @@ impl ScheduledJob {
         waited: Duration,
     ) -> (HostClock, Option<WrongClock>) {
         let store_time = self.now;
-        let skew = (start.started + waited).ahead_of(store_time);
+        let skew = (start.started + waited).millis_ahead_of(store_time);
         let tolerance = default_grace(start.spacing());
 
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
@@ -109,7 +109,10 @@ impl ScheduledJob {
     fn has_other_host_just_agreed(&self, start: &ScheduledStart, tolerance: Duration) -> bool {
         self.records.due_times().iter().any(|record| {
             let is_other_host = record.host != start.host();
-            let is_recent = is_within(record.started().ahead_of(self.now), tolerance);
+            let is_recent = is_within(
+                record.first_started_at().millis_ahead_of(self.now),
+                tolerance,
+            );
             is_other_host && record.skew == 0 && is_recent
         })
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::clock::HostClock;
 use super::due::ScheduledStart;
 use super::job::ScheduledJob;
-use super::progress::refuses_requests;
+use super::progress::is_key_taken;
 use super::skip_reason::SkipReason;
 use crate::lock::{Holder, Key, Token};
 use crate::records::journal::{DueRecord, WrongClock};
@@ -56,7 +56,7 @@ pub(in crate::schedule) struct Decision {
 
 impl Decision {
     /// Returns the token of the run that begins with this check-in, if one does.
-    pub(in crate::schedule) fn begins_run(&self, stage: Stage) -> Option<Token> {
+    pub(in crate::schedule) fn token_of_new_run(&self, stage: Stage) -> Option<Token> {
         match (stage, &self.skip_reason) {
             (Stage::Granted(token), None) => Some(token),
             _ => None,
@@ -98,14 +98,14 @@ pub(in crate::schedule) fn decide(
     // Should it poll instead of asking for the key? An invocation by a person may always ask.
     let places_taken = job
         .records
-        .record(&start)
+        .due_record(&start)
         .map_or(0, DueRecord::queue_places_taken);
     // The first places belong to the preferred hosts.
     let lets_others_go_first = call.waited < call.start.head_start_of_others();
     let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
     let polls = match call.stage {
         Stage::Arriving => may_be_needed && !has_queue_place && !start.trigger.is_manual(),
-        Stage::Polling => may_be_needed && refuses_requests(holders),
+        Stage::Polling => may_be_needed && is_key_taken(holders),
         Stage::Refused | Stage::Granted(_) => false,
     };
 

@@ -16,7 +16,7 @@ use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
 /// How long after its due time an invocation counts as near, which allows for a line that sleeps
 /// first. Any two time zones differ by a multiple of these 15 minutes.
-pub(super) const NEAR: Duration = Duration::from_secs(15 * 60);
+pub(super) const NEAR_DUE_TIME: Duration = Duration::from_secs(15 * 60);
 
 pub(in crate::schedule) const MINUTE: Duration = Duration::from_secs(60);
 pub(in crate::schedule) const HOUR: Duration = Duration::from_secs(3600);
@@ -24,10 +24,10 @@ pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
 
 /// How early an invocation may be for its due time. Less than a minute, so that cron's invocation
 /// at 01:59 does not count for 02:00.
-const EARLY: Duration = Duration::from_secs(50);
+const MAX_EARLY_START: Duration = Duration::from_secs(50);
 
 /// How far apart two lines for one key may be and still share a run. `--grace` overrides this.
-const STAGGER: Duration = Duration::from_secs(1800);
+const MAX_STAGGER: Duration = Duration::from_secs(1800);
 
 /// The part of `--wait` that an invocation reserves for getting the lock, and never spends waiting
 /// for preferred hosts.
@@ -38,7 +38,7 @@ const TIME_TO_GET_THE_LOCK: Duration = Duration::from_secs(10);
 const GRACE_KEPT: Duration = Duration::from_secs(300);
 
 /// How long a manual run of an interval job suppresses cron's runs.
-pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
+pub(in crate::schedule) const MANUAL_RUN_COVERS: Duration = Duration::from_secs(300);
 
 /// A job's schedule.
 #[derive(Clone, Debug, Hash)]
@@ -61,8 +61,8 @@ impl Every {
     /// Returns the due time that follows another.
     pub(in crate::schedule) fn next_after<C: Clock>(&self, due_time: Moment<C>) -> Moment<C> {
         match self {
-            Self::Interval(length) => due_time + *length,
-            Self::Calendar(calendar) => calendar.next(due_time),
+            Self::Interval(interval) => due_time + *interval,
+            Self::Calendar(calendar) => calendar.next_after(due_time),
         }
     }
 }
@@ -139,9 +139,12 @@ impl ScheduledStart {
 
     /// Sets the zones that the scheduler may use, and chooses the one that best fits the
     /// invocation.
-    pub(crate) fn in_one_of(mut self, zones: &[TimeZone]) -> Self {
+    pub(crate) fn with_candidate_zones(mut self, zones: &[TimeZone]) -> Self {
         if let Every::Calendar(calendar) = &self.every {
-            self.zone_candidates = zones.iter().map(|zone| calendar.or_in(zone)).collect();
+            self.zone_candidates = zones
+                .iter()
+                .map(|zone| calendar.with_default_zone(zone))
+                .collect();
         }
         self.in_best_zone(None)
     }
@@ -191,11 +194,11 @@ impl ScheduledStart {
     }
 
     fn with_calendar(&self, calendar: &Calendar) -> Self {
-        self.moved(Every::Calendar(calendar.clone()), self.started)
+        self.rescheduled(Every::Calendar(calendar.clone()), self.started)
     }
 
     pub(in crate::schedule) fn is_near_due_time(&self) -> bool {
-        self.delay() < NEAR
+        self.delay() < NEAR_DUE_TIME
     }
 
     fn is_punctual(&self) -> bool {
@@ -203,7 +206,7 @@ impl ScheduledStart {
     }
 
     /// Returns whether the invocation is punctual in any zone that the scheduler may use.
-    pub(in crate::schedule) fn is_punctual_somewhere(&self) -> bool {
+    pub(in crate::schedule) fn is_punctual_in_any_zone(&self) -> bool {
         self.zone_candidates.iter().any(|calendar| {
             let due_at = Every::Calendar(calendar.clone()).due_time_of(self.started);
             self.started.since(due_at) < MINUTE
@@ -211,7 +214,7 @@ impl ScheduledStart {
     }
 
     /// Returns a punctual invocation for the next due time.
-    pub(in crate::schedule) fn following(&self) -> Self {
+    pub(in crate::schedule) fn for_next_due_time(&self) -> Self {
         Self {
             started: self.next,
             previous: self.due_at,
@@ -232,7 +235,7 @@ impl ScheduledStart {
 
     /// Returns this invocation with its due times recomputed for another schedule or invocation
     /// time.
-    pub(in crate::schedule) fn moved(&self, every: Every, started: HostTime) -> Self {
+    pub(in crate::schedule) fn rescheduled(&self, every: Every, started: HostTime) -> Self {
         let [previous, due_at, next] = due_times(&every, started);
         Self {
             every,
@@ -266,7 +269,7 @@ impl ScheduledStart {
     }
 
     /// Formats a time as in RFC 3339, with the offset of the schedule's zone.
-    pub(crate) fn format(&self, moment: HostTime) -> Option<String> {
+    pub(crate) fn format_rfc3339(&self, moment: HostTime) -> Option<String> {
         let zone = self.calendar().map_or_else(clock::zone, Calendar::zone);
         let moment = Timestamp::from_millisecond(moment.unix_millis())
             .ok()?
@@ -293,7 +296,7 @@ impl ScheduledStart {
     /// Returns how late an invocation may be.
     pub(in crate::schedule) fn grace(&self) -> Duration {
         self.policy.grace.unwrap_or(match self.every {
-            Every::Interval(length) => length / 4,
+            Every::Interval(interval) => interval / 4,
             Every::Calendar(_) => default_grace(self.period()),
         })
     }
@@ -306,7 +309,7 @@ impl ScheduledStart {
 
         // Some schedulers start a job again when the clocks go back and repeat its time.
         let seconds_set_back =
-            (calendar.offset(self.due_at) - calendar.offset(self.started)).max(0);
+            (calendar.utc_offset(self.due_at) - calendar.utc_offset(self.started)).max(0);
         let set_back = Duration::from_secs(seconds_set_back.unsigned_abs().into());
         self.delay().saturating_sub(set_back) <= self.grace()
     }
@@ -318,24 +321,24 @@ impl ScheduledStart {
     }
 
     /// Returns whether the next due time is more than a day away, even a day of 25 hours.
-    pub(in crate::schedule) fn is_rare(&self) -> bool {
+    pub(in crate::schedule) fn has_period_over_a_day(&self) -> bool {
         self.period() > DAY + HOUR
     }
 
     /// Returns the time from the invocation to the next due time.
-    pub(crate) fn remaining(&self) -> Duration {
+    pub(crate) fn time_to_next_due(&self) -> Duration {
         self.next.since(self.started)
     }
 
     /// Returns how long to wait for the key and for the store. After that, the next due
     /// time is closer.
     pub(crate) fn wait_limit(&self) -> Duration {
-        self.within_latest_start(self.remaining() / 2)
+        self.cap_to_latest_start(self.time_to_next_due() / 2)
     }
 
     /// Shortens a wait to what `--wait` allows. The limit counts from the due time, or with
     /// `--trigger manual` from when dblock was started.
-    fn within_latest_start(&self, wait: Duration) -> Duration {
+    fn cap_to_latest_start(&self, wait: Duration) -> Duration {
         let Some(limit) = self.policy.latest_start else {
             return wait;
         };
@@ -373,9 +376,9 @@ impl ScheduledStart {
 
         // An invocation that waits beyond its `--wait` may no longer run the job.
         let spare = self
-            .within_latest_start(Duration::MAX)
+            .cap_to_latest_start(Duration::MAX)
             .saturating_sub(TIME_TO_GET_THE_LOCK);
-        preference.delay_within(self.slack().min(spare).min(self.spare_grace()))
+        preference.delay_within(self.max_postponement().min(spare).min(self.spare_grace()))
     }
 
     /// Returns how long an invocation may wait without becoming late. This counts from the due
@@ -390,38 +393,38 @@ impl ScheduledStart {
 
     /// Returns how long an invocation can be put off, and still be on time and able to wait for the
     /// key.
-    pub(crate) fn slack(&self) -> Duration {
+    pub(crate) fn max_postponement(&self) -> Duration {
         self.wait_limit().min(self.grace()) / 2
     }
 
     /// Returns the lifetime of a `done` row, counted from the grant. It shrinks after a long
     /// wait, so that the row does not suppress the next invocation.
-    pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {
-        let excess = waited.saturating_sub(self.remaining() / 4);
-        self.remaining() - excess.min(self.remaining() * 3 / 4)
+    pub(crate) fn done_row_lifetime(&self, waited: Duration) -> Duration {
+        let excess = waited.saturating_sub(self.time_to_next_due() / 4);
+        self.time_to_next_due() - excess.min(self.time_to_next_due() * 3 / 4)
     }
 
     /// Returns how long to stand by while another host runs the job under a lease of `ttl`. This
     /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
     /// before the next invocation, so that no processes pile up.
-    pub(crate) fn standby(&self, ttl: Duration) -> Duration {
-        let until_takeover = self.remaining() / 2 + ttl;
-        let before_next_start = self.remaining() * 9 / 10;
-        self.within_latest_start(until_takeover.min(before_next_start))
+    pub(crate) fn standby_limit(&self, ttl: Duration) -> Duration {
+        let until_takeover = self.time_to_next_due() / 2 + ttl;
+        let before_next_start = self.time_to_next_due() * 9 / 10;
+        self.cap_to_latest_start(until_takeover.min(before_next_start))
     }
 
     /// Returns the time after which a run under another line counts for this invocation's due time.
-    pub(in crate::schedule) fn earliest(&self) -> HostTime {
+    pub(in crate::schedule) fn cover_window_start(&self) -> HostTime {
         let half_period = self.due_at.since(self.previous) / 2;
         let lead = match self.every {
             Every::Interval(_) => half_period,
-            Every::Calendar(_) => half_period.min(self.policy.grace.unwrap_or(STAGGER)),
+            Every::Calendar(_) => half_period.min(self.policy.grace.unwrap_or(MAX_STAGGER)),
         };
         self.due_at - lead
     }
 
     /// Returns the time from which a run counts for the next due time instead.
-    fn latest(&self) -> HostTime {
+    fn cover_window_end(&self) -> HostTime {
         self.due_at + self.spacing() / 2
     }
 
@@ -437,9 +440,9 @@ impl ScheduledStart {
     pub(crate) fn stamp(&self) -> Stamp {
         let is_trial = self.trigger.is_manual() && self.is_interval();
         let until = if is_trial {
-            self.latest().min(self.due_at + TRIAL)
+            self.cover_window_end().min(self.due_at + MANUAL_RUN_COVERS)
         } else {
-            self.latest()
+            self.cover_window_end()
         };
         Stamp {
             at: self.due_at,
@@ -449,19 +452,19 @@ impl ScheduledStart {
     }
 
     /// Returns whether a stamp is that of this invocation's due time, or of a later one.
-    fn is_reached_by(&self, stamp: Stamp) -> bool {
+    fn is_at_or_before_stamp(&self, stamp: Stamp) -> bool {
         // The same line in another time zone is the same job.
         let earliest = if stamp.line == self.line_checksum() {
             self.due_at.midpoint(self.previous)
         } else {
-            self.earliest()
+            self.cover_window_start()
         };
         stamp.at > earliest && self.due_at < stamp.until
     }
 
     /// Returns whether a stamp is that of this invocation's due time.
-    pub(in crate::schedule) fn matches(&self, stamp: Stamp) -> bool {
-        self.is_reached_by(stamp) && stamp.at < self.latest()
+    pub(in crate::schedule) fn matches_stamp(&self, stamp: Stamp) -> bool {
+        self.is_at_or_before_stamp(stamp) && stamp.at < self.cover_window_end()
     }
 
     /// Returns whether a run for `stamp` counts for this invocation. The run must be for the same
@@ -469,24 +472,24 @@ impl ScheduledStart {
     /// host's has not.
     pub(in crate::schedule) fn is_covered_by(&self, stamp: Stamp, now: StoreTime) -> bool {
         let has_come = self.is_interval() || stamp.at.taken_as_store_time() <= now + MINUTE;
-        self.matches(stamp) || (self.is_reached_by(stamp) && has_come)
+        self.matches_stamp(stamp) || (self.is_at_or_before_stamp(stamp) && has_come)
     }
 }
 
 /// Returns the due time of an invocation, between the previous and the next one.
 fn due_times<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
     match every {
-        Every::Interval(length) => [started - *length, started, started + *length],
+        Every::Interval(interval) => [started - *interval, started, started + *interval],
         Every::Calendar(calendar) => {
-            let last = calendar.last(started);
-            let next = calendar.next(started);
+            let last = calendar.last_at_or_before(started);
+            let next = calendar.next_after(started);
             // The scheduler may have another clock, which is a little ahead.
-            let lead = (next.since(last) / 10).min(EARLY);
+            let lead = (next.since(last) / 10).min(MAX_EARLY_START);
             let is_early_for_next = next.since(started) <= lead;
             if is_early_for_next {
-                [last, next, calendar.next(next)]
+                [last, next, calendar.next_after(next)]
             } else {
-                [calendar.last(last.just_before()), last, next]
+                [calendar.last_at_or_before(last.just_before()), last, next]
             }
         }
     }
@@ -520,10 +523,10 @@ mod tests {
     #[test]
     fn a_manual_run_of_an_interval_job_counts_for_five_minutes() {
         let mut trial = interval(60);
-        assert!(interval(65).matches(trial.stamp()));
+        assert!(interval(65).matches_stamp(trial.stamp()));
         trial.trigger = Trigger::Terminal;
-        assert!(interval(64).matches(trial.stamp()));
-        assert!(!interval(65).matches(trial.stamp()));
+        assert!(interval(64).matches_stamp(trial.stamp()));
+        assert!(!interval(65).matches_stamp(trial.stamp()));
     }
 
     #[test]
@@ -532,9 +535,9 @@ mod tests {
         let west = TimeZone::fixed(jiff::tz::offset(-3));
         let due_time = |minute| {
             let start = ScheduledStart::starting_at(Every::Calendar(nightly.clone()), at(minute));
-            let start = start.in_one_of(&[west.clone(), TimeZone::UTC]);
+            let start = start.with_candidate_zones(&[west.clone(), TimeZone::UTC]);
             start
-                .in_best_zone(Some(&nightly.or_in(&TimeZone::UTC)))
+                .in_best_zone(Some(&nightly.with_default_zone(&TimeZone::UTC)))
                 .due_at
         };
         assert_eq!(due_time(305), at(120));

@@ -11,19 +11,23 @@ impl DueRecord {
     /// host with a fast clock does not count for a host whose clock is right.
     fn belongs_to(&self, start: &ScheduledStart) -> bool {
         let is_ahead_of_time = self.skew > 0 && start.admission.skew == 0;
-        start.matches(self.stamp) && !is_ahead_of_time
+        start.matches_stamp(self.stamp) && !is_ahead_of_time
     }
 }
 
 impl JobRecords {
     /// Returns the record of an invocation's due time.
-    pub(in crate::schedule) fn record(&self, start: &ScheduledStart) -> Option<&DueRecord> {
-        self.position(start).map(|index| &self.due_times()[index])
+    pub(in crate::schedule) fn due_record(&self, start: &ScheduledStart) -> Option<&DueRecord> {
+        self.due_record_index(start)
+            .map(|index| &self.due_times()[index])
     }
 
     /// Returns the record of an invocation's due time, and adds it if this invocation is the first.
-    pub(in crate::schedule) fn record_or_add(&mut self, start: &ScheduledStart) -> &mut DueRecord {
-        let index = self.position(start).unwrap_or_else(|| {
+    pub(in crate::schedule) fn due_record_or_add(
+        &mut self,
+        start: &ScheduledStart,
+    ) -> &mut DueRecord {
+        let index = self.due_record_index(start).unwrap_or_else(|| {
             let record = DueRecord::new(
                 start.stamp(),
                 start.host(),
@@ -37,13 +41,15 @@ impl JobRecords {
         &mut self.due_times_mut()[index]
     }
 
-    pub(in crate::schedule) fn position(&self, start: &ScheduledStart) -> Option<usize> {
-        self.due_times().iter().rposition(|it| it.belongs_to(start))
+    pub(in crate::schedule) fn due_record_index(&self, start: &ScheduledStart) -> Option<usize> {
+        self.due_times()
+            .iter()
+            .rposition(|record| record.belongs_to(start))
     }
 
     /// Returns the last run, if it was for the due time of an invocation.
     pub(in crate::schedule) fn run_for(&self, start: &ScheduledStart) -> Option<Run> {
-        let due_time = self.record(start)?.stamp.at;
+        let due_time = self.due_record(start)?.stamp.at;
         self.last_run().filter(|run| run.due == due_time)
     }
 
@@ -55,10 +61,10 @@ impl JobRecords {
 
     /// Stores an invocation's grace and UTC offset. Other hosts need both to tell when the job is
     /// overdue.
-    pub(in crate::schedule) fn follow_line_of(&mut self, start: &ScheduledStart) {
+    pub(in crate::schedule) fn adopt_grace_and_offset(&mut self, start: &ScheduledStart) {
         let offset = start
             .calendar()
-            .and_then(|it| it.nameless_offset(start.next));
+            .and_then(|calendar| calendar.offset_of_unnamed_zone(start.next));
         self.set_grace_and_offset(start.policy.grace, offset);
     }
 }
@@ -66,7 +72,7 @@ impl JobRecords {
 impl ScheduledJob {
     /// Returns the results of the runs for an invocation's due time, if no later due time has been
     /// tried.
-    pub(in crate::schedule) fn tried(&self, start: &ScheduledStart) -> Option<TriedDue> {
+    pub(in crate::schedule) fn tried_due_for(&self, start: &ScheduledStart) -> Option<TriedDue> {
         let tried = self.records.last_tried_due()?;
         // An early run by a host with a fast clock does not count for a host whose clock is right.
         if tried.ran_ahead_of_time && start.admission.skew == 0 {
@@ -84,11 +90,11 @@ mod tests {
     #[test]
     fn invocations_for_one_due_time_share_the_record_of_the_first() {
         let mut records = without_starts().records;
-        records.record_or_add(&start("web-1", "report", 61));
-        let record = records.record_or_add(&start("web-2", "report", 62));
+        records.due_record_or_add(&start("web-1", "report", 61));
+        let record = records.due_record_or_add(&start("web-2", "report", 62));
         assert_eq!(record.host, "web-1");
-        assert_eq!(record.started(), at(61));
-        assert_eq!(records.record(&hourly(120)), None);
+        assert_eq!(record.first_started_at(), at(61));
+        assert_eq!(records.due_record(&hourly(120)), None);
     }
 
     #[test]
@@ -96,9 +102,9 @@ mod tests {
         let mut fast = hourly(120);
         fast.admission.skew = skew_of(60);
         let mut records = without_starts().records;
-        records.record_or_add(&fast);
-        assert!(records.record(&fast).is_some());
-        assert_eq!(records.record(&hourly(120)), None);
+        records.due_record_or_add(&fast);
+        assert!(records.due_record(&fast).is_some());
+        assert_eq!(records.due_record(&hourly(120)), None);
     }
 
     #[test]

@@ -41,7 +41,8 @@ impl ScheduledJob {
 
         Self {
             key: row.key().clone(),
-            calendar: calendar.map(|it| it.or_at_offset(records.zone_offset(), next_due)),
+            calendar: calendar
+                .map(|calendar| calendar.with_default_offset(records.zone_offset(), next_due)),
             now,
             running: None,
             has_run_too_long: false,
@@ -58,8 +59,8 @@ impl ScheduledJob {
         Schedule {
             key: self.key.clone(),
             every: self.interval(),
-            host: self.records.settled_on().map(str::to_owned),
-            ago: self.age(),
+            host: self.records.success_or_resolution_host().map(str::to_owned),
+            ago: self.time_since_done_or_created(),
         }
     }
 
@@ -75,8 +76,8 @@ impl ScheduledJob {
     }
 
     /// Returns the time since [`Self::done_or_created_at`].
-    pub(crate) fn age(&self) -> Duration {
-        self.now.since(self.since())
+    pub(crate) fn time_since_done_or_created(&self) -> Duration {
+        self.now.since(self.done_or_created_at())
     }
 
     pub(crate) fn interval(&self) -> Duration {
@@ -91,7 +92,7 @@ impl ScheduledJob {
     }
 
     /// See [`JobRecords::since`].
-    pub(crate) fn since(&self) -> StoreTime {
+    pub(crate) fn done_or_created_at(&self) -> StoreTime {
         self.records.since
     }
 
@@ -131,7 +132,7 @@ impl ScheduledJob {
             return None;
         }
 
-        let began = self.since() - self.records.last_duration().unwrap_or_default();
+        let began = self.done_or_created_at() - self.records.last_duration().unwrap_or_default();
         Some(self.every().due_time_of(began).taken_as_host_time())
     }
 }

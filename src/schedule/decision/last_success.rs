@@ -22,13 +22,13 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    fn of(row: &ScheduleRow, now: Now) -> Self {
+    fn from_row(row: &ScheduleRow, now: Now) -> Self {
         let now = now.store_time();
         let since = row.since().unwrap_or(now);
         Self {
             key: row.key().clone(),
             every: row.period(),
-            host: row.last_host().map(str::to_owned),
+            host: row.last_success_host().map(str::to_owned),
             ago: now.since(since),
         }
     }
@@ -53,12 +53,16 @@ impl Row {
     #[must_use]
     pub fn as_schedule(self, now: Now) -> Option<Schedule> {
         let row = ScheduleRow::from_row(self)?;
-        Some(Schedule::of(&row, now))
+        Some(Schedule::from_row(&row, now))
     }
 }
 
 /// Returns the row of a job that has been started or declared for the first time.
-pub(in crate::schedule) fn first_row(key: &Key, start: &ScheduledStart, now: Now) -> ScheduleRow {
+pub(in crate::schedule) fn new_schedule_row(
+    key: &Key,
+    start: &ScheduledStart,
+    now: Now,
+) -> ScheduleRow {
     let mut row = ScheduleRow::before_any_run(key, now);
     row.set_times(start.period(), start.cron_expression());
     row

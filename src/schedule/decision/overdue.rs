@@ -21,11 +21,11 @@ use crate::system::moment::{Clock, Moment, StoreTime};
 impl ScheduledJob {
     /// Returns whether the job is overdue.
     pub(crate) fn is_overdue(&self) -> bool {
-        self.late().is_some()
+        self.overdue_by().is_some()
     }
 
     /// Returns the time since the job was due, if it is overdue.
-    pub(crate) fn late(&self) -> Option<Duration> {
+    pub(crate) fn overdue_by(&self) -> Option<Duration> {
         let due = self.start_of_grace()?;
 
         // A job that was overdue before an edit stays overdue, even if its new times have a longer
@@ -41,24 +41,24 @@ impl ScheduledJob {
     /// Returns the moment from which the grace counts. That is the first open due time, except for a
     /// new job and for an interval. May return `None` if it lies in the future.
     fn start_of_grace(&self) -> Option<StoreTime> {
-        if self.expected_by_declaration().is_some() {
+        if self.first_due_by_declaration().is_some() {
             return Some(self.first_open_due_time());
         }
         if self.records.is_new() {
             // The first invocation may come at any time, so its due time says nothing. An hourly
             // job that is first started at 01:40 has the due time 01:00, and would be overdue at
             // once.
-            return Some(self.since());
+            return Some(self.done_or_created_at());
         }
 
-        let next = self.next_due(self.since());
+        let next = self.next_due(self.done_or_created_at());
         if self.calendar.is_none() {
             // This counts from the end of the last success. With `--every 1h` and a run from 01:00 to
             // 01:10, the job is due at 02:00, but its grace starts at 02:10.
             return Some(next);
         }
         // Searching a calendar is slow, and this one search rules out most jobs in a long list.
-        if self.records.was_ever_settled() && next > self.now {
+        if self.records.has_success_or_resolution() && next > self.now {
             return None;
         }
         Some(self.first_open_due_time())
@@ -88,28 +88,29 @@ impl ScheduledJob {
     /// 02:00, and is moved to half past at 02:20. Its first open due time is still 02:00, and this
     /// returns 02:30.
     pub(in crate::schedule) fn first_open_in_current_schedule(&self) -> StoreTime {
-        if let Some(first) = self.expected_by_declaration() {
+        if let Some(first) = self.first_due_by_declaration() {
             return first;
         }
         match &self.calendar {
-            Some(calendar) => self.expected_by_calendar(calendar),
-            None => self.expected_by_interval(),
+            Some(calendar) => self.first_due_by_calendar(calendar),
+            None => self.first_due_by_interval(),
         }
     }
 
     /// Returns the first due time after the job's declaration, unless the job has succeeded since.
-    fn expected_by_declaration(&self) -> Option<StoreTime> {
+    fn first_due_by_declaration(&self) -> Option<StoreTime> {
         let declared_at = self.records.declared_since()?;
-        let has_succeeded_since = self.records.was_ever_settled() && self.since() >= declared_at;
+        let has_succeeded_since =
+            self.records.has_success_or_resolution() && self.done_or_created_at() >= declared_at;
         if has_succeeded_since {
             return None;
         }
         Some(self.next_due(declared_at))
     }
 
-    fn expected_by_interval(&self) -> StoreTime {
+    fn first_due_by_interval(&self) -> StoreTime {
         if self.records.is_new() {
-            return self.since();
+            return self.done_or_created_at();
         }
 
         // An interval counts from the start of a run, unless the run has outlasted it.
@@ -117,15 +118,15 @@ impl ScheduledJob {
             Some(took) if took < self.interval() => self.interval() - took,
             _ => self.interval(),
         };
-        self.since() + rest
+        self.done_or_created_at() + rest
     }
 
-    fn expected_by_calendar(&self, calendar: &Calendar) -> StoreTime {
-        if !self.records.was_ever_settled() {
+    fn first_due_by_calendar(&self, calendar: &Calendar) -> StoreTime {
+        if !self.records.has_success_or_resolution() {
             return self.due_time_of_first_start(calendar);
         }
 
-        let first_due = calendar.next(self.since());
+        let first_due = calendar.next_after(self.done_or_created_at());
         let start = ScheduledStart::starting_at(self.every(), first_due.taken_as_host_time());
 
         // A host with a fast clock may finish before the job is due by the store's. If an hourly job's
@@ -134,9 +135,9 @@ impl ScheduledJob {
         // Once another run has ended, only the due time of the last success shows such an early finish.
         let successes = self.records.last_successful_dues();
         let was_last_success = successes.contains(&Some(start.due_at))
-            && first_due.since(self.since()) <= default_grace(start.spacing());
-        let is_done =
-            was_last_success || tried.is_some_and(|it| it.is_settled && start.matches(it.stamp));
+            && first_due.since(self.done_or_created_at()) <= default_grace(start.spacing());
+        let is_done = was_last_success
+            || tried.is_some_and(|tried| tried.is_done && start.matches_stamp(tried.stamp));
 
         let due_at = if is_done { start.next } else { start.due_at };
         due_at.taken_as_store_time()
@@ -145,12 +146,12 @@ impl ScheduledJob {
     /// Returns the due time of the job's first invocation. The schedule's creation is dated by the
     /// store's clock, so it may precede that due time if the host's clock is fast.
     fn due_time_of_first_start(&self, calendar: &Calendar) -> StoreTime {
-        let due = self.every().due_time_of(self.since());
-        let next = calendar.next(due);
+        let due = self.every().due_time_of(self.done_or_created_at());
+        let next = calendar.next_after(due);
 
         let first = self.records.due_times().first();
-        let was_early = first.is_some_and(|it| it.stamp.at.taken_as_store_time() == next)
-            && next.since(self.since()) <= default_grace(next.since(due));
+        let was_early = first.is_some_and(|record| record.stamp.at.taken_as_store_time() == next)
+            && next.since(self.done_or_created_at()) <= default_grace(next.since(due));
         if was_early { next } else { due }
     }
 
@@ -162,7 +163,7 @@ impl ScheduledJob {
         }
 
         Some(match &self.calendar {
-            Some(calendar) => calendar.last(moment),
+            Some(calendar) => calendar.last_at_or_before(moment),
             None => {
                 let into_interval =
                     to_millis(moment.since(first)) % to_millis(self.interval()).max(1);
@@ -190,7 +191,7 @@ impl ScheduledJob {
 
     /// Returns when a punctual invocation for `due` stops waiting for the store or the key.
     pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
-        let latest_start = self.records.latest_start().unwrap_or(Duration::MAX);
+        let latest_start = self.records.wait_limit().unwrap_or(Duration::MAX);
         due + latest_start.min(self.period(due) / 2)
     }
 
@@ -209,7 +210,7 @@ impl ScheduledJob {
     /// Returns the first due time after `moment`.
     pub(crate) fn next_due<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
         match &self.calendar {
-            Some(calendar) => calendar.next(moment),
+            Some(calendar) => calendar.next_after(moment),
             None => moment + self.interval(),
         }
     }
@@ -273,8 +274,8 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         assert_eq!(key.state(135).job.first_open_due_time(), at(120));
-        assert_eq!(key.state(135).job.late(), None);
-        assert_eq!(key.state(136).job.late(), Some(16 * MINUTE));
+        assert_eq!(key.state(135).job.overdue_by(), None);
+        assert_eq!(key.state(136).job.overdue_by(), Some(16 * MINUTE));
     }
 
     #[test]
@@ -282,8 +283,8 @@ mod tests {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 10), 0, &interval(60), 70);
         assert_eq!(key.state(145).job.first_open_due_time(), at(120));
-        assert_eq!(key.state(145).job.late(), None);
-        assert_eq!(key.state(146).job.late(), Some(16 * MINUTE));
+        assert_eq!(key.state(145).job.overdue_by(), None);
+        assert_eq!(key.state(146).job.overdue_by(), Some(16 * MINUTE));
     }
 
     #[test]
@@ -291,8 +292,8 @@ mod tests {
         let mut key = TestKey::default();
         key.arrive(&hourly(100));
         // The grace is a quarter of the 20 minutes until the next due time.
-        assert_eq!(key.state(105).job.late(), None);
-        assert_eq!(key.state(106).job.late(), Some(6 * MINUTE));
+        assert_eq!(key.state(105).job.overdue_by(), None);
+        assert_eq!(key.state(106).job.overdue_by(), Some(6 * MINUTE));
     }
 
     #[test]

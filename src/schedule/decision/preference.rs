@@ -24,7 +24,7 @@ pub(crate) struct Preference {
 impl Preference {
     /// Returns `None` if no host is preferred to this one. Never rejects `list` as malformed,
     /// because earlier versions accept any value of `DBLOCK_PREFER`.
-    pub(crate) fn of(list: &str, host: &str) -> Option<Self> {
+    pub(crate) fn for_host(list: &str, host: &str) -> Option<Self> {
         let names = Vec::from_iter(Self::names(list));
         let favourite = *names.first()?;
         let hosts_ahead = names
@@ -44,7 +44,7 @@ impl Preference {
 
     /// Returns the names in a list of preferred hosts.
     pub(crate) fn names(list: &str) -> impl Iterator<Item = &str> {
-        list.split(|letter: char| ",\"'".contains(letter) || letter.is_whitespace())
+        list.split(|c: char| ",\"'".contains(c) || c.is_whitespace())
             .filter(|name| !name.is_empty())
     }
 
@@ -77,7 +77,7 @@ mod tests {
     use crate::schedule::{ScheduledStart, Trigger};
 
     fn seconds(mut start: ScheduledStart, list: &str, host: &str) -> f64 {
-        start.policy.preference = Preference::of(list, host);
+        start.policy.preference = Preference::for_host(list, host);
         start.head_start_of_others().as_secs_f64()
     }
 
@@ -126,19 +126,19 @@ mod tests {
             ("web-1.example.", "Web-1"),
             ("a.b", "A.B"),
         ] {
-            assert_eq!(Preference::of(name, host), None, "{name}");
+            assert_eq!(Preference::for_host(name, host), None, "{name}");
         }
         for (name, host) in [("web-1", "web-10"), ("web-1.staging", "web-1.example")] {
-            assert!(Preference::of(name, host).is_some(), "{name}");
+            assert!(Preference::for_host(name, host).is_some(), "{name}");
         }
     }
 
     #[test]
     fn the_steps_of_a_script_together_wait_for_at_most_half_of_a_short_grace() {
         let mut step = start_of_line("x", "*/2 * * * *", 60);
-        step.policy.preference = Preference::of("a,b,c", "d");
+        step.policy.preference = Preference::for_host("a,b,c", "d");
         for _ in 0..20 {
-            step = step.moved(
+            step = step.rescheduled(
                 step.every.clone(),
                 step.started + step.head_start_of_others(),
             );
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn a_host_that_lets_others_go_first_takes_no_place_in_the_queue() {
         let (mut key, mut other) = (TestKey::default(), hourly(60));
-        other.policy.preference = Preference::of("a", "b");
+        other.policy.preference = Preference::for_host("a", "b");
         assert!((0..9).all(|_| key.arrive(&other).polls));
         assert!(!key.arrive(&hourly(60)).polls);
     }

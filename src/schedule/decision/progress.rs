@@ -39,7 +39,7 @@ impl ScheduledJob {
         let is_recent =
             start.is_interval() || row.held < waited + start.delay() + start.period() / 10;
         is_recent
-            && start.is_within_reach(row.held, waited)
+            && start.is_in_cover_window(row.held, waited)
             && self.is_lease_of_job(row, Some(start))
     }
 
@@ -48,7 +48,7 @@ impl ScheduledJob {
     pub(super) fn takes_usual_time(&self, run: &Holder) -> bool {
         match self.records.last_duration() {
             Some(last) => !is_too_long(run, self.longest_success.max(Some(last))),
-            None => is_usual(run.held, None),
+            None => is_usual_duration(run.held, None),
         }
     }
 
@@ -59,7 +59,7 @@ impl ScheduledJob {
         self.has_run_too_long = match run {
             Some(run) if self.is_lease_of_job(run, None) => !self.takes_usual_time(run),
             // Another command keeps the job from running, so allow it only the job's usual time.
-            Some(run) => !is_usual(run.held, self.records.last_duration()),
+            Some(run) => !is_usual_duration(run.held, self.records.last_duration()),
             None => false,
         };
     }
@@ -68,12 +68,14 @@ impl ScheduledJob {
 impl ScheduledStart {
     /// Returns whether a lease is recent enough to belong to a run for this invocation's due time.
     /// The invocation then stands by, but cannot skip the job: the lease may be another command's.
-    pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
-        row.state == State::Held && row.kind == Kind::Run && self.is_within_reach(row.held, waited)
+    pub(crate) fn may_be_served_by(&self, row: &Holder, waited: Duration) -> bool {
+        row.state == State::Held
+            && row.kind == Kind::Run
+            && self.is_in_cover_window(row.held, waited)
     }
 
-    fn is_within_reach(&self, held: Duration, waited: Duration) -> bool {
-        held < waited + self.started.since(self.earliest())
+    fn is_in_cover_window(&self, held: Duration, waited: Duration) -> bool {
+        held < waited + self.started.since(self.cover_window_start())
     }
 }
 
@@ -83,11 +85,11 @@ pub(in crate::schedule) fn renewing_run(holders: &[Holder]) -> Option<&Holder> {
 }
 
 /// Returns whether a lease may still have processes. That includes a silent or revoked run.
-pub(crate) fn may_have_job(row: &Holder) -> bool {
+pub(crate) fn may_have_processes(row: &Holder) -> bool {
     row.state.is_live() && row.kind == Kind::Run
 }
 
-pub(super) fn refuses_requests(holders: &[Holder]) -> bool {
+pub(super) fn is_key_taken(holders: &[Holder]) -> bool {
     holders.iter().any(|row| row.excludes(&Terms::default()))
 }
 
@@ -104,12 +106,12 @@ pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
 /// report it.
 pub(crate) fn is_too_long(run: &Holder, longest: Option<Duration>) -> bool {
     let limit = run.grant.owner.time_limit();
-    let is_allowed = limit.is_some_and(|limit| limit.is_own && run.held <= limit.length);
-    !is_allowed && !is_usual(run.held, longest)
+    let is_allowed = limit.is_some_and(|limit| limit.is_own && run.held <= limit.duration);
+    !is_allowed && !is_usual_duration(run.held, longest)
 }
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
-pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
+pub(crate) fn is_usual_duration(held: Duration, usually: Option<Duration>) -> bool {
     match usually {
         Some(usual) => held <= usual * 3 + MINUTE,
         None => held <= DAY,

@@ -37,7 +37,7 @@ impl ScheduledJob {
     /// Counts the runs for this due time that are interrupted or in progress, except the
     /// invocation's own.
     pub(in crate::schedule) fn runs_without_result(&self, start: &ScheduledStart) -> u16 {
-        let record = self.records.record(start);
+        let record = self.records.due_record(start);
         let earlier = record.map_or(0, DueRecord::earlier_interruptions);
         match self.last_run_of_others(start) {
             Some(run) if !run.end.is_closed() => earlier.saturating_add(1),
@@ -56,7 +56,7 @@ impl ScheduledJob {
     pub(crate) fn has_recorded_interruption(&self) -> bool {
         let was_interrupted = self
             .interrupted_run(&[])
-            .is_some_and(|run| run.token == self.records.last_ended());
+            .is_some_and(|run| run.token == self.records.last_ended_token());
         was_interrupted || self.records.was_cancelled()
     }
 
@@ -64,15 +64,18 @@ impl ScheduledJob {
     /// the earlier run was interrupted.
     pub(crate) fn has_begun_run_since_last_end(&self) -> bool {
         let last_run = self.records.last_run();
-        last_run.is_some_and(|run| run.token > self.records.last_ended())
+        last_run.is_some_and(|run| run.token > self.records.last_ended_token())
     }
 
     /// Returns the host on which another invocation has begun the job for this due time, if one
     /// has.
-    pub(in crate::schedule) fn earlier_run(&self, start: &ScheduledStart) -> Option<String> {
+    pub(in crate::schedule) fn host_of_earlier_run(
+        &self,
+        start: &ScheduledStart,
+    ) -> Option<String> {
         let only_run = self
             .records
-            .only_runs()
+            .at_most_once_runs()
             .iter()
             .rfind(|run| start.is_covered_by(run.stamp, self.now));
         if let Some(run) = only_run {
@@ -87,8 +90,10 @@ impl ScheduledJob {
             return Some(run.job.host);
         }
 
-        let record = self.records.record(start);
-        let has_failed = self.tried(start).is_some_and(|tried| tried.failures > 0);
+        let record = self.records.due_record(start);
+        let has_failed = self
+            .tried_due_for(start)
+            .is_some_and(|tried| tried.failures > 0);
         let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
         let was_early = self.records.was_begun_ahead_of_time(start.due_at);
         if has_failed || was_interrupted || was_early {
@@ -99,22 +104,22 @@ impl ScheduledJob {
 
     /// Returns the host on which the job was started for the latest due time, if that was with
     /// `--at-most-once` and the job has not succeeded.
-    pub(crate) fn host_of_only_run(&self) -> Option<&str> {
-        let run = self.records.only_runs().last()?;
-        let latest = self.calendar.as_ref()?.last(self.now);
+    pub(crate) fn host_of_at_most_once_run(&self) -> Option<&str> {
+        let run = self.records.at_most_once_runs().last()?;
+        let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
         let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
-        if !start.matches(run.stamp) || self.has_recorded_success(&start) {
+        if !start.matches_stamp(run.stamp) || self.has_recorded_success(&start) {
             return None;
         }
         Some(&run.host)
     }
 
     /// Like [`Self::host_of_at_most_once_run`], for the due times of a gap.
-    pub(crate) fn host_of_only_run_in(&self, gap: Missed) -> Option<&str> {
+    pub(crate) fn host_of_at_most_once_run_in(&self, gap: Missed) -> Option<&str> {
         let span = gap.first..=gap.last;
         let run = self
             .records
-            .only_runs()
+            .at_most_once_runs()
             .iter()
             .rfind(|run| span.contains(&run.stamp.at.taken_as_store_time()))?;
         Some(&run.host)

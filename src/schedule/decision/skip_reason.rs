@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use super::due::{Every, ScheduledStart, TRIAL};
+use super::due::{Every, MANUAL_RUN_COVERS, ScheduledStart};
 use super::job::ScheduledJob;
-use super::progress::{refuses_requests, renewing_run};
+use super::progress::{is_key_taken, renewing_run};
 use super::start::Trigger;
 use crate::lock::{Holder, State};
 use crate::records::journal::DueRecord;
@@ -72,14 +72,14 @@ impl ScheduledJob {
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        self.resolved(start, waited)
-            .or_else(|| self.success(start, rows, waited))
-            .or_else(|| self.out_of_tries(start, rows))
+        self.skip_for_resolution(start, waited)
+            .or_else(|| self.skip_for_success(start, rows, waited))
+            .or_else(|| self.skip_for_exhausted_tries(start, rows))
             .or_else(|| self.skip_for_renewing_run(start, rows, waited))
-            .or_else(|| self.forbidden_start(start, rows, waited))
+            .or_else(|| self.skip_for_run_policy(start, rows, waited))
     }
 
-    fn resolved(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
+    fn skip_for_resolution(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
         let resolution = self.records.resolution.as_ref()?;
         // With an interval, an invocation that has been waiting may have any due time.
         let was_waiting = start.is_interval() && self.now.since(resolution.at) < waited;
@@ -95,19 +95,19 @@ impl ScheduledJob {
     /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the
     /// invocation waits as usual: the holder may yet succeed, and an invocation that gives up must
     /// name the holder.
-    fn forbidden_start(
+    fn skip_for_run_policy(
         &self,
         start: &ScheduledStart,
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        if refuses_requests(rows) {
+        if is_key_taken(rows) {
             return None;
         }
 
         if start.policy.at_most_once
             && start.trigger != Trigger::Forced
-            && let Some(host) = self.earlier_run(start)
+            && let Some(host) = self.host_of_earlier_run(start)
         {
             return Some(SkipReason::AlreadyStarted { host });
         }
@@ -118,7 +118,7 @@ impl ScheduledJob {
     }
 
     /// Finds a success that counts for this invocation.
-    fn success(
+    fn skip_for_success(
         &self,
         start: &ScheduledStart,
         rows: &[Holder],
@@ -129,23 +129,23 @@ impl ScheduledJob {
             .find(|row| row.state == State::Done && self.done_row_covers(start, row, waited));
 
         let next_in = match start.every {
-            Every::Interval(length) => match done_row {
+            Every::Interval(interval) => match done_row {
                 Some(row) => row.remaining,
                 // An invocation that was suspended for a whole interval has outlasted the `done`
                 // row.
-                None if waited >= length && self.has_recorded_success(start) => Duration::ZERO,
+                None if waited >= interval && self.has_recorded_success(start) => Duration::ZERO,
                 None => return None,
             },
             Every::Calendar(_) => {
                 if done_row.is_none() && !self.has_recorded_success(start) {
                     return None;
                 }
-                start.remaining().saturating_sub(waited)
+                start.time_to_next_due().saturating_sub(waited)
             }
         };
 
         let (host, ago) = match (self.last_host(), done_row) {
-            (Some(host), _) => (host.to_owned(), self.age()),
+            (Some(host), _) => (host.to_owned(), self.time_since_done_or_created()),
             (None, Some(row)) => (row.claimant.host.clone(), row.held),
             (None, None) => (String::new(), Duration::ZERO),
         };
@@ -153,49 +153,54 @@ impl ScheduledJob {
     }
 
     pub(super) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
-        self.tried(start).is_some_and(|tried| tried.is_settled)
+        self.tried_due_for(start).is_some_and(|tried| tried.is_done)
             || self
                 .records
-                .record(start)
-                .is_some_and(DueRecord::is_settled)
+                .due_record(start)
+                .is_some_and(DueRecord::is_done)
     }
 
     /// Returns whether a `done` row covers an invocation. Version 0.1 reads and writes only these
     /// rows.
     fn done_row_covers(&self, start: &ScheduledStart, row: &Holder, waited: Duration) -> bool {
         match start.every {
-            Every::Interval(length) => {
+            Every::Interval(interval) => {
                 // The age derived from `remaining` survives a reboot, and `held` survives a change of the
                 // interval.
-                let age = length.saturating_sub(row.remaining).max(row.held);
+                let age = interval.saturating_sub(row.remaining).max(row.held);
                 let age_at_start = age.saturating_sub(waited);
 
                 // A person who tries the job out must not cancel the scheduler's next run.
                 let was_trial =
                     self.records.was_manual(row.grant.token) && !start.trigger.is_manual();
                 let counts_for = if was_trial {
-                    TRIAL.min(length / 2)
+                    MANUAL_RUN_COVERS.min(interval / 2)
                 } else {
-                    length / 2
+                    interval / 2
                 };
                 age_at_start < counts_for
             }
             // If the run has recorded its end, its due time is known, and the row's age is only a guess.
             Every::Calendar(_) => {
-                let earliest = start.earliest().taken_as_store_time();
-                row.grant.token != self.records.last_ended() && row.grant_time() > Some(earliest)
+                let earliest = start.cover_window_start().taken_as_store_time();
+                row.grant.token != self.records.last_ended_token()
+                    && row.grant_time() > Some(earliest)
             }
         }
     }
 
-    fn out_of_tries(&self, start: &ScheduledStart, rows: &[Holder]) -> Option<SkipReason> {
+    fn skip_for_exhausted_tries(
+        &self,
+        start: &ScheduledStart,
+        rows: &[Holder],
+    ) -> Option<SkipReason> {
         if start.trigger.is_manual() {
             return None;
         }
         let tries = start.policy.tries?;
 
-        let failures = match self.tried(start) {
-            Some(tried) if !tried.is_settled => tried.failures,
+        let failures = match self.tried_due_for(start) {
+            Some(tried) if !tried.is_done => tried.failures,
             _ => 0,
         };
 
@@ -242,7 +247,7 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::schedule::Stage;
-    use crate::schedule::check_out::note_unscheduled;
+    use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::decision::due::{HOUR, MINUTE};
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now, start};
 
@@ -279,7 +284,7 @@ mod tests {
             |key: &TestKey| key.state(130).job.skip_reason(&suspended, &[], 70 * MINUTE);
 
         let other_command = exited(&lease(7, 1), 0);
-        note_unscheduled(&mut key.rows, &other_command, now(62));
+        record_unscheduled_run_end(&mut key.rows, &other_command, now(62));
         assert_eq!(skip_reason(&key), None);
 
         key.run(&interval(63), 0);
@@ -410,7 +415,7 @@ mod tests {
 
         let mut limited = lease(3, 122);
         limited.grant.owner = limited.grant.owner.with_time_limit(crate::lock::TimeLimit {
-            length: 6 * HOUR,
+            duration: 6 * HOUR,
             is_own: true,
         });
         assert_eq!(judged(limited), (false, true));

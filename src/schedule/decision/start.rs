@@ -45,7 +45,7 @@ pub(crate) struct RunPolicy {
 impl RunPolicy {
     /// Returns whether the user has limited the runs for one due time, with `--tries` or
     /// `--at-most-once`.
-    pub(in crate::schedule) fn limits_starts(&self) -> bool {
+    pub(in crate::schedule) fn limits_runs(&self) -> bool {
         self.tries.is_some() || self.at_most_once
     }
 }

@@ -6,7 +6,7 @@
 //! later, so that neither kind of cron raises a false alarm.
 
 use super::calendar::Calendar;
-use super::due::{NEAR, ScheduledStart};
+use super::due::{NEAR_DUE_TIME, ScheduledStart};
 use super::job::ScheduledJob;
 
 impl ScheduledJob {
@@ -52,9 +52,10 @@ impl ScheduledJob {
             .due_times()
             .iter()
             .rev()
-            .filter(|record| record.started().since(record.stamp.at) < NEAR)
+            .filter(|record| record.first_started_at().since(record.stamp.at) < NEAR_DUE_TIME)
             .find_map(|record| {
-                let earlier_start = start.moved(start.every.clone(), record.started());
+                let earlier_start =
+                    start.rescheduled(start.every.clone(), record.first_started_at());
                 obeys_cron_tz(&earlier_start)
             })
     }
@@ -90,7 +91,7 @@ impl ScheduledJob {
     /// Returns whether the last due time, if there is one, had an invocation within its grace.
     fn was_started_on_time(&self) -> bool {
         let last = self.records.due_times().last();
-        last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
+        last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.first_started_at()))
     }
 
     /// Returns the stored calendar if the last invocation was on time. That suggests that the
@@ -117,7 +118,7 @@ fn obeys_cron_tz(start: &ScheduledStart) -> Option<bool> {
 
 /// Returns whether a calendar has the due time of an invocation.
 fn has_due_time_of(calendar: &Calendar, start: &ScheduledStart) -> bool {
-    calendar.last(start.due_at) == start.due_at
+    calendar.last_at_or_before(start.due_at) == start.due_at
 }
 
 #[cfg(test)]
@@ -142,7 +143,7 @@ mod tests {
             let mut start = ScheduledStart::starting_at(every, at(hour * 60));
             start.names_zone = true;
             start.policy.grace = grace;
-            let start = start.in_one_of(&zones);
+            let start = start.with_candidate_zones(&zones);
             let has_to_run = key.arrive(&start).skip_reason.is_none();
             if has_to_run {
                 key.run(&start, 0);
@@ -180,10 +181,11 @@ mod tests {
             {
                 // Half of the lines sleep first.
                 let sleep = Duration::from_secs(u64::from(first_hour % 2) * 240);
-                let (mut key, cron) = (TestKey::default(), calendar.or_in(zone_of_cron));
+                let (mut key, cron) =
+                    (TestKey::default(), calendar.with_default_zone(zone_of_cron));
                 let mut started: HostTime = at(first_hour * 60);
                 for _ in 0..30 {
-                    started = cron.next(started);
+                    started = cron.next_after(started);
                     let minute = u32::try_from(started.unix_millis() / 60_000).expect("a minute");
                     let case = format!("{name}, {zone_of_cron:?}, from {first_hour}, at {minute}");
                     assert!(
@@ -195,10 +197,10 @@ mod tests {
                         started + sleep,
                     );
                     start.names_zone = true;
-                    let answer = key.arrive(&start.in_one_of(&zones));
+                    let answer = key.arrive(&start.with_candidate_zones(&zones));
                     assert_eq!(answer.skip_reason, None, "{case}");
                     key.run(&answer.start, 0);
-                    assert_eq!(key.state(minute).missed(), None, "{case}");
+                    assert_eq!(key.state(minute).last_gap(), None, "{case}");
                 }
             }
         }

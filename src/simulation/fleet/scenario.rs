@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 
-use crate::output::duration_word;
+use crate::output::format_duration_option;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Scenario {
@@ -304,7 +304,7 @@ pub(super) fn zone(name: &str) -> TimeZone {
 }
 
 pub(super) fn length_word(length: i64) -> String {
-    duration_word(Duration::from_millis(length.unsigned_abs()))
+    format_duration_option(Duration::from_millis(length.unsigned_abs()))
 }
 
 /// Splits a command as a shell does, if it has only spaces and single quotes.

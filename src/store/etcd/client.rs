@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use super::error::{self, GatewayError};
 use super::http::{self, HttpResponse};
-use super::json::{Body, encoded};
+use super::json::{Body, encode_base64};
 use super::moment::ServerClock;
 use super::{keys, watch};
-use crate::store::net::{Dial, Dialer, Failure, Peer, Server, Stream, is_timeout};
+use crate::store::net::{ConnectFailure, Dial, Dialer, Peer, Server, Stream, is_timeout};
 use crate::store::{Limits, Result, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
@@ -61,7 +61,7 @@ impl Gateway {
     /// Sends a request, and returns the answer.
     pub(super) fn ask(&mut self, path: &str, request: &Value) -> Result<Body> {
         self.try_ask(path, request)?
-            .map_err(|refusal| error::refused(&self.dialer.server, &refusal))
+            .map_err(|refusal| error::from_refusal(&self.dialer.server, &refusal))
     }
 
     /// Sends a request, and returns the answer or the server's refusal.
@@ -72,26 +72,28 @@ impl Gateway {
     ) -> Result<Result<Body, GatewayError>> {
         let kept = self.open.take().filter(|open| !open.stream.is_closed());
         let is_new = kept.is_none();
-        let mut open = self.dialer.resume(kept, |dial| log_in(dial, &self.login))?;
+        let mut open = self
+            .dialer
+            .reuse_or_connect(kept, |dial| log_in(dial, &self.login))?;
         let answer = open
             .ask(path, request)
-            .map_err(|error| self.dialer.lost(&error))?;
+            .map_err(|error| self.dialer.leave_broken_host(&error))?;
         self.clock = open.clock.or(self.clock);
 
         match &answer {
             // Retry on a new connection, which logs in again.
-            Err(refusal) if refusal.is_old_login() && !is_new => {
+            Err(refusal) if refusal.is_stale_login() && !is_new => {
                 self.login.take();
                 return self.try_ask(path, request);
             }
-            Err(refusal) if refusal.is_of_member() => self.dialer.leave(),
+            Err(refusal) if refusal.is_specific_to_member() => self.dialer.leave_host(),
             _ if open.stays => self.open = Some(open),
             _ => drop(open),
         }
 
         match answer {
             Ok(Some(body)) => Ok(Ok(body)),
-            Ok(None) => Err(StoreError::Unavailable(error::not_etcd(
+            Ok(None) => Err(StoreError::Unavailable(error::not_etcd_message(
                 &self.dialer.server,
             ))),
             Err(refusal) => Ok(Err(refusal)),
@@ -101,14 +103,16 @@ impl Gateway {
     /// Sleeps until an event for `keys` after `revision` wakes the waiter, or for `limit`.
     pub(super) fn watch(&mut self, keys: Value, revision: i64, limit: Duration) -> Result<()> {
         let end = clock::now() + limit;
-        let host = self.dialer.host();
+        let host = self.dialer.host_index();
         self.watch
             .take_if(|watch| end - watch.opened_at > LONGEST_WATCH);
         let mut watch = match self.watch.take() {
             Some(watch) if watch.keys == keys && watch.host == host => watch,
             _ => OpenWatch {
-                connection: self.dialer.resume(None, |dial| log_in(dial, &self.login))?,
-                host: self.dialer.host(),
+                connection: self
+                    .dialer
+                    .reuse_or_connect(None, |dial| log_in(dial, &self.login))?,
+                host: self.dialer.host_index(),
                 opened_at: clock::now(),
                 keys,
                 response: None,
@@ -123,7 +127,7 @@ impl Gateway {
         match self.dialer.sleep(&mut watch, sleep)? {
             Some(Wakeup::TimedOut) if watch.response.is_some() => self.watch = Some(watch),
             Some(Wakeup::EndedByServer) => {
-                self.dialer.leave();
+                self.dialer.leave_host();
                 return Err(error::watch_ended(&self.dialer.server));
             }
             _ => {}
@@ -173,9 +177,9 @@ impl OpenWatch {
         let stream = &mut self.connection.stream;
         stream.set_deadline(end);
 
-        while response.piece(stream, &mut self.unread)? {
+        while response.read_piece(stream, &mut self.unread)? {
             while let Some(length) = self.unread.iter().position(|byte| *byte == b'\n') {
-                match watch::wakes(self.unread.drain(..=length).as_slice()) {
+                match watch::should_wake(self.unread.drain(..=length).as_slice()) {
                     Some(true) => return Ok(Wakeup::Event),
                     Some(false) => {}
                     None => return Ok(Wakeup::EndedByServer),
@@ -218,12 +222,12 @@ impl HttpConnection {
         self.clock = response
             .date
             .as_deref()
-            .and_then(|date| ServerClock::of(date, sent));
+            .and_then(|date| ServerClock::from_date_header(date, sent));
 
-        let (body, stays) = response.read(&mut self.stream)?;
+        let (body, stays) = response.read_body(&mut self.stream)?;
         self.stays = stays;
 
-        if let Some(refusal) = GatewayError::of(status, &body) {
+        if let Some(refusal) = GatewayError::from_response(status, &body) {
             return Ok(Err(refusal));
         }
         Ok(Ok(serde_json::from_slice(&body).ok()))
@@ -232,18 +236,21 @@ impl HttpConnection {
 
 /// Logs in to a peer, and makes sure that it can answer: a member that has lost its
 /// cluster accepts connections, too.
-fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnection, Failure> {
+fn log_in(
+    dial: &Dial<'_>,
+    last: &RefCell<Option<Login>>,
+) -> Result<HttpConnection, ConnectFailure> {
     let mut open = HttpConnection {
         stream: dial.open()?,
-        origin: origin(&dial.peer),
+        origin: origin_url(&dial.peer),
         headers: Vec::new(),
         clock: None,
         stays: true,
     };
 
-    let broken = |error| error::at_login(dial.server, &error);
+    let broken = |error| error::login_failure(dial.server, &error);
     // The caller's request has not been sent yet, so report that it was not executed.
-    let refused = |refusal| match error::refused(dial.server, &refusal) {
+    let refused = |refusal| match error::from_refusal(dial.server, &refusal) {
         StoreError::Unavailable(text) => StoreError::Unreachable(text),
         error => error,
     };
@@ -270,7 +277,7 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
     }
 
     // A member refuses a read without a token, but only once it has heard from its cluster.
-    let request = json!({"key": encoded(keys::PREFIX)});
+    let request = json!({"key": encode_base64(keys::PREFIX)});
     let began = clock::now();
     if reuses_token {
         open.ask("kv/range", &request).map_err(broken)?.ok();
@@ -285,7 +292,9 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
     // The member's own time limit may run out first. A member that is merely slow has taken about as
     // long without the token.
     let is_unanswered = match &answer {
-        Ok(answer) => answer.as_ref().is_err_and(GatewayError::is_of_member),
+        Ok(answer) => answer
+            .as_ref()
+            .is_err_and(GatewayError::is_specific_to_member),
         Err(error) => is_timeout(error),
     };
     if reuses_token && is_unanswered && clock::now() - sent > 2 * (sent - began) {
@@ -294,14 +303,16 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
 
     let probe = match answer.map_err(broken)? {
         // The token has expired, or this member has restarted and forgotten it.
-        Err(refusal) if reuses_token && (refusal.is_old_login() || !refusal.is_of_member()) => {
+        Err(refusal)
+            if reuses_token && (refusal.is_stale_login() || !refusal.is_specific_to_member()) =>
+        {
             last.take();
             return log_in(dial, last);
         }
         answer => answer.map_err(refused)?,
     };
     if probe.is_none_or(|body| body.header.is_none()) {
-        return Err(StoreError::Unreachable(error::not_etcd(dial.server)).into());
+        return Err(StoreError::Unreachable(error::not_etcd_message(dial.server)).into());
     }
 
     // With this header, a member without a leader refuses at once and ends its watches, which
@@ -312,7 +323,7 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
     Ok(open)
 }
 
-fn origin(peer: &Peer) -> String {
+fn origin_url(peer: &Peer) -> String {
     match peer {
         Peer::Address(name, address) if name.contains(':') => format!("http://{address}"),
         Peer::Address(name, address) => format!("http://{name}:{}", address.port()),

@@ -12,7 +12,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
         ..Capabilities::everything(&["etcd"])
     },
     read_url,
-    endpoint,
+    endpoint: build_endpoint,
 };
 
 const URL: UrlSyntax = UrlSyntax {
@@ -30,7 +30,7 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     }
 }
 
-fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
     let endpoint = ServerEndpoint::new("etcd", server, DRIVER.capabilities, |server, limits| {
         Box::new(KvStore::new(EtcdBackend::new(server, limits)))

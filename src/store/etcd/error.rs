@@ -6,18 +6,19 @@ use std::io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
 use serde_json::Value;
 
 use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
-use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::net::{self, ConnectFailure, FailureKind, Server};
 use crate::store::phrases::SET_PASSWORD;
 use crate::store::tls;
 
 /// Advice for an unhealthy cluster.
-const HEALTH: &str = "check 'etcdctl endpoint health --cluster'";
+const HEALTH_ADVICE: &str = "check 'etcdctl endpoint health --cluster'";
 
 /// Advice for a port without the gateway.
-const PORT: &str = "name the client port (2379), or that of --listen-client-http-urls if it is set";
+const PORT_ADVICE: &str =
+    "name the client port (2379), or that of --listen-client-http-urls if it is set";
 
 /// How many characters of an unknown reason are quoted.
-const QUOTED: usize = 120;
+const MAX_QUOTED_CHARS: usize = 120;
 
 // gRPC status codes, which etcd uses behind its gateway.
 const INVALID: i32 = 3;
@@ -40,7 +41,7 @@ pub(super) struct GatewayError {
 impl GatewayError {
     /// Returns the refusal in an answer, if it is one. A stream has its error in an object
     /// on its last line, possibly after it has begun with status 200.
-    pub(super) fn of(status: u16, body: &[u8]) -> Option<Self> {
+    pub(super) fn from_response(status: u16, body: &[u8]) -> Option<Self> {
         let last_line = body.trim_ascii().rsplit(|byte| *byte == b'\n').next()?;
         if status == 200 && !last_line.starts_with(b"{\"error\"") {
             return None;
@@ -59,67 +60,67 @@ impl GatewayError {
         })
     }
 
-    fn says(&self, part: &str) -> bool {
+    fn message_contains(&self, part: &str) -> bool {
         self.message.contains(part)
     }
 
     /// Returns whether the request names a lease that has ended.
     pub(super) fn is_lost_lease(&self) -> bool {
-        self.code == NOT_FOUND && self.says("lease not found")
+        self.code == NOT_FOUND && self.message_contains("lease not found")
     }
 
     /// Returns whether the login is too old: its token has expired, the server has
     /// restarted, or somebody has changed the rights of accounts.
-    pub(super) fn is_old_login(&self) -> bool {
-        self.code == UNAUTHENTICATED || self.says("revision of auth store is old")
+    pub(super) fn is_stale_login(&self) -> bool {
+        self.code == UNAUTHENTICATED || self.message_contains("revision of auth store is old")
     }
 
     /// Returns whether another member of the cluster may succeed. A lagging or partitioned member
     /// returns many different codes, so this excludes only the codes that all members agree on.
-    pub(super) fn is_of_member(&self) -> bool {
+    pub(super) fn is_specific_to_member(&self) -> bool {
         !matches!(self.code, INVALID | NOT_FOUND | FORBIDDEN | UNAUTHENTICATED)
     }
 
     /// Returns whether the server has no accounts at all.
     pub(super) fn is_without_accounts(&self) -> bool {
-        self.code == NOT_READY && self.says("authentication is not enabled")
+        self.code == NOT_READY && self.message_contains("authentication is not enabled")
     }
 }
 
 /// Returns the error for a connection that broke during the login.
-pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
+pub(super) fn login_failure(server: &Server, error: &io::Error) -> ConnectFailure {
     let scheme = if server.tls.is_required() {
         "if it has no TLS, write etcd:// in place of etcds://"
     } else {
         "if it requires TLS, write etcds:// in place of etcd://"
     };
 
-    let cause = FailureKind::of(error);
+    let cause = FailureKind::from_io_error(error);
     let error = match error.kind() {
         UnexpectedEof | ConnectionReset => Unreachable(format!(
-            "{server} closes connections without an answer: {scheme}; otherwise {PORT}"
+            "{server} closes connections without an answer: {scheme}; otherwise {PORT_ADVICE}"
         )),
-        InvalidData if tls::explain(error).is_none() => Unreachable(not_etcd(server)),
-        _ => net::at_login(server, error),
+        InvalidData if tls::explain(error).is_none() => Unreachable(not_etcd_message(server)),
+        _ => net::login_error(server, error),
     };
-    Failure { error, cause }
+    ConnectFailure { error, cause }
 }
 
 /// Returns the message for a response that cannot be from etcd.
-pub(super) fn not_etcd(server: &Server) -> String {
-    format!("{server} doesn't look like etcd's JSON gateway: {PORT}")
+pub(super) fn not_etcd_message(server: &Server) -> String {
+    format!("{server} doesn't look like etcd's JSON gateway: {PORT_ADVICE}")
 }
 
 /// Returns the error for a watch that the server has ended.
 pub(super) fn watch_ended(server: &Server) -> StoreError {
     Unavailable(format!(
-        "{server} has stopped reporting changes to the key: {HEALTH}"
+        "{server} has stopped reporting changes to the key: {HEALTH_ADVICE}"
     ))
 }
 
 /// Returns the error for a refusal.
-pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
-    let says = |part| refusal.says(part);
+pub(super) fn from_refusal(server: &Server, refusal: &GatewayError) -> StoreError {
+    let says = |part| refusal.message_contains(part);
     let denied = |what: &str| Denied(format!("{server} {what}"));
     let transient = |what: &str| Transient(format!("{server} {what}"));
     let no_login = |why| Denied(format!("cannot log in to {server}: {why}"));
@@ -154,7 +155,7 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
         )),
         0 => Unavailable(format!(
             "{server} returned HTTP {}; this doesn't look like etcd: check the proxy if there is \
-             one, or {PORT}",
+             one, or {PORT_ADVICE}",
             refusal.status
         )),
         EXHAUSTED if says("space exceeded") => transient(
@@ -164,25 +165,32 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
         _ if says("no leader") => {
             transient("has no leader: more than half of the cluster's members must be up")
         }
-        EXHAUSTED | NOT_FOUND | NOT_READY => Transient(trouble(server, refusal)),
-        INVALID => Denied(trouble(server, refusal)),
-        _ => Unavailable(trouble(server, refusal)),
+        EXHAUSTED | NOT_FOUND | NOT_READY => Transient(administrator_message(server, refusal)),
+        INVALID => Denied(administrator_message(server, refusal)),
+        _ => Unavailable(administrator_message(server, refusal)),
     }
 }
 
 /// Returns the text for a refusal that only the server's administrator can fix.
-fn trouble(server: &Server, refusal: &GatewayError) -> String {
+fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
     let slow = "got no answer from its cluster in time";
     let replace = "replace the member that 'etcdctl alarm list' names";
     let known = [
-        ("timed out", slow, HEALTH),
-        ("deadline exceeded", slow, HEALTH),
+        ("timed out", slow, HEALTH_ADVICE),
+        ("deadline exceeded", slow, HEALTH_ADVICE),
         ("leader changed", "has a new leader", "try again"),
-        ("too many requests", "is lagging behind its cluster", HEALTH),
+        (
+            "too many requests",
+            "is lagging behind its cluster",
+            HEALTH_ADVICE,
+        ),
         ("learner", "is a learner", "name voting members in the URL"),
         ("corrupt", "has corrupt data", replace),
     ];
-    if let Some((_, what, advice)) = known.iter().find(|(part, ..)| refusal.says(part)) {
+    if let Some((_, what, advice)) = known
+        .iter()
+        .find(|(part, ..)| refusal.message_contains(part))
+    {
         return format!("{server} {what}: {advice}");
     }
 
@@ -190,9 +198,11 @@ fn trouble(server: &Server, refusal: &GatewayError) -> String {
         .message
         .trim_start_matches("etcdserver: ")
         .chars()
-        .take(QUOTED)
+        .take(MAX_QUOTED_CHARS)
         .collect();
-    format!("{server} refused a request with the reason {reason:?}: see its log, and {HEALTH}")
+    format!(
+        "{server} refused a request with the reason {reason:?}: see its log, and {HEALTH_ADVICE}"
+    )
 }
 
 #[cfg(test)]
@@ -216,11 +226,17 @@ mod tests {
                 "{\"result\":{}}\n{\"error\":{\"code\":14,\"message\":\"no leader\"}}\n",
             ),
         ] {
-            let refusal = GatewayError::of(status, body.as_bytes()).expect(body);
+            let refusal = GatewayError::from_response(status, body.as_bytes()).expect(body);
             assert_eq!((refusal.code, refusal.message.as_str()), (14, "no leader"));
-            assert!(refusal.is_of_member());
+            assert!(refusal.is_specific_to_member());
         }
-        assert_eq!(GatewayError::of(200, br#"{"result":{"TTL":"4"}}"#), None);
-        assert!(GatewayError::of(502, b"").is_some_and(|proxy| proxy.is_of_member()));
+        assert_eq!(
+            GatewayError::from_response(200, br#"{"result":{"TTL":"4"}}"#),
+            None
+        );
+        assert!(
+            GatewayError::from_response(502, b"")
+                .is_some_and(|proxy| proxy.is_specific_to_member())
+        );
     }
 }

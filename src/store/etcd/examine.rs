@@ -10,15 +10,15 @@ use crate::store::{Finding, StoreError};
 pub(super) fn examine(gateway: &mut Gateway) -> Result<Vec<Finding>, StoreError> {
     let mut findings = Vec::new();
     if let Ok(status) = gateway.try_ask("maintenance/status", &json!({}))? {
-        findings.extend(judge(&status));
+        findings.extend(status_findings(&status));
     }
     if let Ok(list) = gateway.try_ask("cluster/member/list", &json!({}))? {
-        findings.push(count(&list.members));
+        findings.push(check_member_count(&list.members));
     }
     Ok(findings)
 }
 
-fn judge(status: &Body) -> Vec<Finding> {
+fn status_findings(status: &Body) -> Vec<Finding> {
     let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
     let space = if is_full {
         Finding::failure(
@@ -34,9 +34,9 @@ fn judge(status: &Body) -> Vec<Finding> {
     vec![Finding::fine("version", status.version.as_str()), space]
 }
 
-fn count(members: &[Value]) -> Finding {
+fn check_member_count(members: &[Value]) -> Finding {
     let voters = members.iter().filter(|member| member["isLearner"] != true);
-    Finding::of_voters("members", voters.count())
+    Finding::for_voter_count("members", voters.count())
 }
 
 #[cfg(test)]
@@ -51,7 +51,12 @@ mod tests {
             errors: vec!["memberID:7 alarm:NOSPACE ".into()],
             ..Body::default()
         };
-        let worst = |status: &Body| judge(status).iter().map(|found| found.severity).max();
+        let worst = |status: &Body| {
+            status_findings(status)
+                .iter()
+                .map(|found| found.severity)
+                .max()
+        };
         assert_eq!(worst(&status), Some(Severity::Failure));
         status.errors.clear();
         assert_eq!(worst(&status), Some(Severity::Ok));
@@ -63,7 +68,7 @@ mod tests {
             let mut all = vec![json!({"name": "m"}); *voters];
             all.push(json!({"isLearner": true}));
             let all: Vec<Value> = serde_json::from_value(all.into()).expect("members");
-            count(&all).severity == Severity::Ok
+            check_member_count(&all).severity == Severity::Ok
         };
         assert_eq!((1..7).filter(is_fine).collect::<Vec<_>>(), [3, 5]);
     }

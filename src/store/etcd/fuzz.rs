@@ -5,7 +5,7 @@ use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 
 use super::http;
-use super::json::{KeyValue, encoded};
+use super::json::{KeyValue, encode_base64};
 use super::keys;
 use super::moment::ServerClock;
 use crate::fuzz;
@@ -15,7 +15,7 @@ use crate::system::clock;
 #[test]
 #[ignore = "not quick: see tests/levels"]
 fn answers() {
-    let (key, value) = (encoded("dblock/k\0slot:0"), encoded("1 2 3 {}"));
+    let (key, value) = (encode_base64("dblock/k\0slot:0"), encode_base64("1 2 3 {}"));
     let body = format!(r#"{{"key":"{key}","value":"{value}","mod_revision":"4","lease":"5"}}"#);
     let (head, size) = (
         "HTTP/1.1 200 OK\r\nDate: Thu, 24 Dec 2026 02:00:00 GMT\r\n",
@@ -36,7 +36,7 @@ fn read(input: &[u8]) -> Option<Snapshot> {
     server.write_all(input).expect("room for the answer");
     server.shutdown(Shutdown::Write).expect("a socket");
     let answer = http::post(&mut client, "http://a/", &[], "{}").ok()?;
-    ServerClock::of(answer.date.as_deref().unwrap_or_default(), clock::now());
-    let pair: KeyValue = serde_json::from_slice(&answer.read(&mut client).ok()?.0).ok()?;
-    keys::read(&[pair], 0).pop()
+    ServerClock::from_date_header(answer.date.as_deref().unwrap_or_default(), clock::now());
+    let pair: KeyValue = serde_json::from_slice(&answer.read_body(&mut client).ok()?.0).ok()?;
+    keys::parse_snapshots(&[pair], 0).pop()
 }

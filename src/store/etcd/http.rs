@@ -11,7 +11,7 @@ use ureq_proto::{BodyMode, Error};
 use crate::store::Secret;
 
 /// Room for the fixed part of a request's head.
-const HEAD: usize = 1024;
+const HEAD_CAPACITY: usize = 1024;
 
 /// An answer whose body is read piece by piece.
 #[derive(Debug)]
@@ -44,22 +44,23 @@ fn send_request(
     let mut builder = Request::post(url)
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::CONTENT_LENGTH, text.len());
-    let mut room = HEAD + url.len() + text.len();
+    let mut room = HEAD_CAPACITY + url.len() + text.len();
     for (name, value) in headers {
         builder = builder.header(*name, value.reveal());
         room += value.reveal().len();
     }
     let request = builder.body(()).map_err(|_| io::ErrorKind::InvalidData)?;
 
-    let mut call = Call::new(request).map_err(invalid)?.proceed();
+    let mut call = Call::new(request).map_err(invalid_response)?.proceed();
     let mut output = vec![0; room];
-    let head_length = call.write(&mut output).map_err(invalid)?;
-    let Some(SendRequestResult::SendBody(mut call)) = call.proceed().map_err(invalid)? else {
+    let head_length = call.write(&mut output).map_err(invalid_response)?;
+    let Some(SendRequestResult::SendBody(mut call)) = call.proceed().map_err(invalid_response)?
+    else {
         return Err(io::ErrorKind::InvalidInput.into());
     };
     let (_, body_length) = call
         .write(text.as_bytes(), &mut output[head_length..])
-        .map_err(invalid)?;
+        .map_err(invalid_response)?;
 
     stream.write_all(&output[..head_length + body_length])?;
     stream.flush()?;
@@ -69,7 +70,7 @@ fn send_request(
 fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result<HttpResponse> {
     let mut input = Vec::new();
     let answer = loop {
-        let (used, answer) = call.try_response(&input, false).map_err(invalid)?;
+        let (used, answer) = call.try_response(&input, false).map_err(invalid_response)?;
         input.drain(..used);
         if let Some(answer) = answer {
             break answer;
@@ -96,7 +97,7 @@ fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result
     })
 }
 
-fn invalid(_: Error) -> io::Error {
+fn invalid_response(_: Error) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "its response is not HTTP")
 }
 
@@ -110,11 +111,17 @@ fn receive(stream: &mut impl Read, input: &mut Vec<u8>) -> io::Result<bool> {
 
 impl HttpResponse {
     /// Appends the next piece of the body. Returns whether there was one.
-    pub(super) fn piece(&mut self, stream: &mut impl Read, to: &mut Vec<u8>) -> io::Result<bool> {
+    pub(super) fn read_piece(
+        &mut self,
+        stream: &mut impl Read,
+        to: &mut Vec<u8>,
+    ) -> io::Result<bool> {
         while let Some(body) = &mut self.body {
             let ends_with_connection = body.body_mode() == BodyMode::CloseDelimited;
             let mut piece = vec![0; self.input.len()];
-            let (used, length) = body.read(&self.input, &mut piece).map_err(invalid)?;
+            let (used, length) = body
+                .read(&self.input, &mut piece)
+                .map_err(invalid_response)?;
             self.input.drain(..used);
             to.extend(&piece[..length]);
 
@@ -137,9 +144,9 @@ impl HttpResponse {
     }
 
     /// Returns the whole body, and whether the connection can be used again.
-    pub(super) fn read(mut self, stream: &mut impl Read) -> io::Result<(Vec<u8>, bool)> {
+    pub(super) fn read_body(mut self, stream: &mut impl Read) -> io::Result<(Vec<u8>, bool)> {
         let mut all = Vec::new();
-        while self.piece(stream, &mut all)? {}
+        while self.read_piece(stream, &mut all)? {}
 
         let stays = match self.body.and_then(Call::<RecvBody>::proceed) {
             Some(RecvBodyResult::Cleanup(call)) => !call.must_close_connection(),
@@ -192,7 +199,7 @@ mod tests {
         assert!(sent.contains("host: h:1\r\n") && sent.contains("authorization: t.1\r\n"));
         assert!(sent.ends_with("\r\n\r\n{\"a\":1}"), "{sent}");
         let status = answer.status;
-        let (body, stays) = answer.read(&mut wire)?;
+        let (body, stays) = answer.read_body(&mut wire)?;
         Ok((status, String::from_utf8_lossy(&body).into_owned(), stays))
     }
 

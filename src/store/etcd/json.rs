@@ -75,7 +75,7 @@ pub(super) struct KeyEvent {
 }
 
 /// Encodes a key or a value.
-pub(super) fn encoded(bytes: impl AsRef<[u8]>) -> String {
+pub(super) fn encode_base64(bytes: impl AsRef<[u8]>) -> String {
     BASE64_STANDARD.encode(bytes)
 }
 

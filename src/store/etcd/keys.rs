@@ -11,53 +11,53 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::json::{KeyValue, encoded};
+use super::json::{KeyValue, encode_base64};
 use crate::lock::Key;
 use crate::store::WAITER_FORGOTTEN;
-use crate::store::kv::{Cell, Countdown, Name, Snapshot};
+use crate::store::kv::{Cell, CellName, Countdown, Snapshot};
 
 pub(super) const PREFIX: &str = "dblock/";
 
 /// Returns the etcd key of a cell.
-pub(super) fn of_cell(key: &Key, name: &Name) -> String {
+pub(super) fn cell_key(key: &Key, name: &CellName) -> String {
     format!("{PREFIX}{key}\0{name}")
 }
 
 /// Returns the etcd key that exists as long as the lease of a slot.
-pub(super) fn of_lease(key: &Key, slot: u16) -> String {
+pub(super) fn lease_key(key: &Key, slot: u16) -> String {
     format!("{PREFIX}{key}\0live:{slot}")
 }
 
 /// Returns the range of everything under a key.
-pub(super) fn all_of(key: &Key) -> Value {
-    range(&format!("{PREFIX}{key}\0"), &after(key))
+pub(super) fn key_range(key: &Key) -> Value {
+    range(&format!("{PREFIX}{key}\0"), &position_after(key))
 }
 
 /// Returns the range of the keys after this one.
-pub(super) fn all_after(key: Option<&Key>) -> Value {
-    let begin = key.map_or_else(|| PREFIX.to_owned(), after);
+pub(super) fn range_after(key: Option<&Key>) -> Value {
+    let begin = key.map_or_else(|| PREFIX.to_owned(), position_after);
     // `0` follows `/` in ASCII, so the range ends after the last key under `dblock/`.
     range(&begin, "dblock0")
 }
 
 /// Returns the range of the slots and their leases.
-pub(super) fn slots_of(key: &Key) -> Value {
+pub(super) fn slots_range(key: &Key) -> Value {
     let start = format!("{PREFIX}{key}\0");
     range(&format!("{start}live:"), &format!("{start}slot;"))
 }
 
 /// Returns the position after everything under a key.
-fn after(key: &Key) -> String {
+fn position_after(key: &Key) -> String {
     format!("{PREFIX}{key}\u{1}")
 }
 
 fn range(begin: &str, end: &str) -> Value {
-    json!({"key": encoded(begin), "range_end": encoded(end)})
+    json!({"key": encode_base64(begin), "range_end": encode_base64(end)})
 }
 
 /// Groups sorted pairs into one snapshot per key. No key is ever [closed](Snapshot::closed): etcd
 /// loses confirmed writes only when a backup is restored, which cannot be detected.
-pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
+pub(super) fn parse_snapshots(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
     let mut keys: BTreeMap<&str, Vec<Cell>> = BTreeMap::new();
     let mut timers = BTreeMap::new();
     for pair in pairs {
@@ -71,13 +71,13 @@ pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
         if let Ok(name) = part.parse() {
             let timer = match name {
                 // `live:` sorts before `slot:`.
-                Name::Slot(slot) => timers.remove(&(key, slot)),
-                Name::Waiter(_) => Some(Countdown {
+                CellName::Slot(slot) => timers.remove(&(key, slot)),
+                CellName::Waiter(_) => Some(Countdown {
                     id,
                     seconds: WAITER_FORGOTTEN.as_secs(),
                 }),
             };
-            cells.push(cell(name, pair, timer));
+            cells.push(decode_cell(name, pair, timer));
         } else if let Some(Ok(slot)) = part.strip_prefix("live:").map(str::parse)
             && id != 0
         {
@@ -101,12 +101,12 @@ fn split(etcd_key: &[u8]) -> Option<(&str, &str)> {
 
 /// Returns the value of a cell. A new cell is written with the mark 0, because its real mark is the
 /// revision that etcd assigns to the write.
-pub(super) fn value(mark: u64, made_at: i64, renewed_at: i64, text: &str) -> String {
+pub(super) fn encode_cell(mark: u64, made_at: i64, renewed_at: i64, text: &str) -> String {
     format!("{mark} {made_at} {renewed_at} {text}")
 }
 
 /// Reverses [`value`]. Another program's value becomes a cell with meaningless text.
-fn cell(name: Name, pair: &KeyValue, timer: Option<Countdown>) -> Cell {
+fn decode_cell(name: CellName, pair: &KeyValue, timer: Option<Countdown>) -> Cell {
     let value = String::from_utf8_lossy(&pair.value);
     let mut parts = value.splitn(4, ' ');
     let mut next = || parts.next().unwrap_or_default();
@@ -136,8 +136,8 @@ mod tests {
 
     fn pair(key: &str, value: &str, lease: i64) -> KeyValue {
         let text = json!({
-            "key": encoded(key),
-            "value": encoded(value),
+            "key": encode_base64(key),
+            "value": encode_base64(value),
             "mod_revision": "9007199254740993",
             "lease": lease.to_string(),
         });
@@ -148,13 +148,13 @@ mod tests {
     fn keys_are_read_from_pairs() {
         let pairs = [
             pair("dblock/a\0live:0", "30", 7),
-            pair("dblock/a\0slot:0", &value(5, 100, 200, "{a b}"), 0),
-            pair("dblock/a\0waiter:x", &value(0, 100, 200, ""), 8),
+            pair("dblock/a\0slot:0", &encode_cell(5, 100, 200, "{a b}"), 0),
+            pair("dblock/a\0waiter:x", &encode_cell(0, 100, 200, ""), 8),
             pair("dblock/b\0live:0", "30", 0),
             pair("dblock/b\0slot:0", "hello", 0),
             pair("dblock/config", "of another program", 0),
         ];
-        let all = read(&pairs, 300);
+        let all = parse_snapshots(&pairs, 300);
         let [a, b] = &all[..] else {
             panic!("{all:?}");
         };
@@ -179,16 +179,16 @@ mod tests {
             BASE64_STANDARD.decode(text).expect("base64")
         };
         let [key, longer] = ["a", "a b"].map(|text| Key::new(text).expect("a key"));
-        let all = all_of(&key);
+        let all = key_range(&key);
         let range = bytes(&all["key"])..bytes(&all["range_end"]);
-        for part in [of_lease(&key, 0), of_cell(&key, &Name::Slot(7))] {
+        for part in [lease_key(&key, 0), cell_key(&key, &CellName::Slot(7))] {
             assert!(range.contains(&part.clone().into_bytes()));
-            let slots = slots_of(&key);
+            let slots = slots_range(&key);
             let slots = bytes(&slots["key"])..bytes(&slots["range_end"]);
             assert!(slots.contains(&part.into_bytes()));
         }
-        assert!(!range.contains(&of_lease(&longer, 0).into_bytes()));
-        let rest = all_after(Some(&key));
-        assert!(bytes(&rest["key"]) < of_lease(&longer, 0).into_bytes());
+        assert!(!range.contains(&lease_key(&longer, 0).into_bytes()));
+        let rest = range_after(Some(&key));
+        assert!(bytes(&rest["key"]) < lease_key(&longer, 0).into_bytes());
     }
 }

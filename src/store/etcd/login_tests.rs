@@ -192,7 +192,7 @@ fn finish(members: Vec<ScriptedServer>) {
 }
 
 fn read(gateway: &mut Gateway, is_holding: bool) -> Result<()> {
-    gateway.dialer.begin(is_holding);
+    gateway.dialer.begin_operation(is_holding);
     gateway.ask("kv/range", &json!({})).map(drop)
 }
 
@@ -215,7 +215,7 @@ fn waiters_and_holders_lose_one_request_to_a_restore_or_two_behind_a_proxy() {
 fn a_watch_drops_a_token_that_gets_no_answer() {
     assert_count(1, || {
         requests_lost_to_a_restore(Etcd::default(), 1, |gateway| {
-            gateway.dialer.begin(false);
+            gateway.dialer.begin_operation(false);
             gateway.watch(json!({}), 0, LIMIT)
         })
     });

@@ -18,10 +18,10 @@ pub(super) struct ServerClock {
 
 impl ServerClock {
     /// Reads the `Date` of an answer that has just arrived.
-    pub(super) fn of(date: &str, sent: Tick) -> Option<Self> {
+    pub(super) fn from_date_header(date: &str, sent: Tick) -> Option<Self> {
         let date = rfc2822::parse(date).ok()?.timestamp().as_millisecond();
         let here = clock::now();
-        let time = estimate(clock::time_of_day(), date, here - sent);
+        let time = estimate_server_time(clock::time_of_day(), date, here - sent);
         Some(Self { time, here })
     }
 
@@ -35,7 +35,7 @@ impl ServerClock {
 /// Estimates the server's time: this host's time, clamped to the range that an answer's `date` and
 /// its round trip (`took`) allow. A host whose clock agrees with the server's gets millisecond
 /// precision, and any other host gets the right second.
-fn estimate(host: i64, date: i64, took: Duration) -> i64 {
+fn estimate_server_time(host: i64, date: i64, took: Duration) -> i64 {
     host.clamp(date, date.saturating_add_unsigned(999 + to_millis(took)))
 }
 
@@ -56,15 +56,15 @@ mod tests {
             (0, 5_000),
             (i64::MAX, 6_019),
         ] {
-            assert_eq!(estimate(host, 5_000, took), expected, "{host}");
+            assert_eq!(estimate_server_time(host, 5_000, took), expected, "{host}");
         }
     }
 
     #[test]
     fn a_date_is_read() {
-        let moment = ServerClock::of("Fri, 18 Dec 2026 18:22:56 GMT", clock::now());
+        let moment = ServerClock::from_date_header("Fri, 18 Dec 2026 18:22:56 GMT", clock::now());
         let now = moment.expect("a date").now();
         assert_eq!(now / 60_000, 1_797_618_120_000 / 60_000);
-        assert!(ServerClock::of("now", clock::now()).is_none());
+        assert!(ServerClock::from_date_header("now", clock::now()).is_none());
     }
 }

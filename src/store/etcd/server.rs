@@ -6,19 +6,21 @@ use serde_json::json;
 
 use super::client::Gateway;
 use super::examine::examine;
-use super::json::{Body, KeyValue, encoded};
-use super::txn::{LeaseAction, action, txn};
+use super::json::{Body, KeyValue, encode_base64};
+use super::txn::{LeaseAction, build_txn, lease_action};
 use super::{error, keys, watch};
 use crate::lock::{Key, Owner};
-use crate::store::kv::{Basis, CellChange, Changed, Countdown, KvBackend, Mutation, Snapshot};
+use crate::store::kv::{
+    CellChange, ChangeOutcome, Countdown, Freshness, KvBackend, Mutation, Snapshot,
+};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 
 /// The page size for listing etcd's keys.
-const PAIRS: u32 = 1000;
+const PAIRS_PER_PAGE: u32 = 1000;
 
 /// Number of changes in a transaction. etcd allows 128 requests by default.
-const CHANGES: usize = 60;
+const MAX_CHANGES_PER_TXN: usize = 60;
 
 /// The cells in an etcd cluster.
 #[derive(Debug)]
@@ -30,7 +32,7 @@ impl EtcdBackend {
     }
 
     /// Returns the key in the answer to a range, or to a transaction that has ranges.
-    fn snapshot_of(&self, key: &Key, body: Body) -> Snapshot {
+    fn snapshot_from_body(&self, key: &Key, body: Body) -> Snapshot {
         let now = self.0.now();
         let mut pairs = body.kvs;
         for response in body.responses {
@@ -39,7 +41,7 @@ impl EtcdBackend {
             }
         }
 
-        let mut snapshot = keys::read(&pairs, now)
+        let mut snapshot = keys::parse_snapshots(&pairs, now)
             .pop()
             .unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
         snapshot.revision = body.header.map(|header| header.revision);
@@ -48,16 +50,16 @@ impl EtcdBackend {
 
     fn read(&mut self, old: &Snapshot) -> Result<Snapshot> {
         let answer = if old.only_slots.is_empty() {
-            self.0.ask("kv/range", &keys::all_of(&old.key))?
+            self.0.ask("kv/range", &keys::key_range(&old.key))?
         } else {
             // Only a transaction can read several ranges.
-            self.0.ask("kv/txn", &txn(old, self.0.now(), &[]))?
+            self.0.ask("kv/txn", &build_txn(old, self.0.now(), &[]))?
         };
-        Ok(self.snapshot_of(&old.key, answer))
+        Ok(self.snapshot_from_body(&old.key, answer))
     }
 
     /// Gets the lease for an action. An existing one is replaced unless `reuse` is set.
-    fn lease(&mut self, action: LeaseAction, reuse: bool) -> Result<Option<Countdown>> {
+    fn obtain_lease(&mut self, action: LeaseAction, reuse: bool) -> Result<Option<Countdown>> {
         let seconds = match action {
             LeaseAction::Keep | LeaseAction::End(_) => return Ok(None),
             LeaseAction::New(seconds) => seconds,
@@ -83,17 +85,19 @@ impl EtcdBackend {
     fn commit(&mut self, snapshot: &Snapshot, changes: &[CellChange], reuse: bool) -> Result<Body> {
         let mut leased = Vec::new();
         for change in changes {
-            let lease = self.lease(action(change, snapshot), reuse)?;
+            let lease = self.obtain_lease(lease_action(change, snapshot), reuse)?;
             leased.push((change, lease));
         }
 
-        let request = txn(snapshot, self.0.now(), &leased);
+        let request = build_txn(snapshot, self.0.now(), &leased);
         match self.0.try_ask("kv/txn", &request)? {
             // The server may not know a lease that it has just extended.
             Err(refusal) if reuse && refusal.is_lost_lease() => {
                 self.commit(snapshot, changes, false)
             }
-            answer => answer.map_err(|refusal| error::refused(&self.0.dialer.server, &refusal)),
+            answer => {
+                answer.map_err(|refusal| error::from_refusal(&self.0.dialer.server, &refusal))
+            }
         }
     }
 
@@ -101,7 +105,7 @@ impl EtcdBackend {
     /// A long lease expires too if revoking it fails.
     fn revoke_long_leases(&mut self, snapshot: &Snapshot, changes: &[CellChange]) {
         for change in changes {
-            if let LeaseAction::End(Some(lease)) = action(change, snapshot)
+            if let LeaseAction::End(Some(lease)) = lease_action(change, snapshot)
                 && lease.seconds > WAITER_FORGOTTEN.as_secs()
             {
                 let id = json!({"ID": lease.id.to_string()});
@@ -120,12 +124,12 @@ impl KvBackend for EtcdBackend {
         Some(&mut self.0.dialer)
     }
 
-    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
         // A new lease costs the server more than a read, so none is requested needlessly.
         let needed = if changes.iter().any(CellChange::grants) {
-            Basis::Current
+            Freshness::Current
         } else {
-            Basis::Remembered
+            Freshness::Remembered
         };
         if changes.is_empty() || snapshot.basis < needed {
             return Ok((false, self.read(snapshot)?));
@@ -136,11 +140,11 @@ impl KvBackend for EtcdBackend {
             self.0.end_watch();
         }
 
-        // Only a clean-up exceeds `CHANGES`. Its changes are independent, so they can be split.
-        let (changes, rest) = changes.split_at(changes.len().min(CHANGES));
+        // Only a clean-up exceeds `MAX_CHANGES_PER_TXN`. Its changes are independent, so they can be split.
+        let (changes, rest) = changes.split_at(changes.len().min(MAX_CHANGES_PER_TXN));
         let answer = self.commit(snapshot, changes, true)?;
         let done = answer.succeeded;
-        let after = self.snapshot_of(&snapshot.key, answer);
+        let after = self.snapshot_from_body(&snapshot.key, answer);
         if !done {
             return Ok((false, after));
         }
@@ -154,8 +158,8 @@ impl KvBackend for EtcdBackend {
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
-        let mut request = keys::all_after(after);
-        request["limit"] = json!(PAIRS);
+        let mut request = keys::range_after(after);
+        request["limit"] = json!(PAIRS_PER_PAGE);
 
         let mut pairs: Vec<KeyValue> = Vec::new();
         loop {
@@ -166,7 +170,7 @@ impl KvBackend for EtcdBackend {
             }
             pairs.extend(range.kvs);
 
-            let all = keys::read(&pairs, self.0.now());
+            let all = keys::parse_snapshots(&pairs, self.0.now());
             // The last key may not be complete.
             if !range.more || all.len() > limit as usize {
                 return Ok(all.into_iter().take(limit as usize).collect());
@@ -174,7 +178,7 @@ impl KvBackend for EtcdBackend {
 
             // The smallest key after the last one is that key with a zero byte appended.
             let last_key = pairs.last().map(|pair| &pair.key[..]).unwrap_or_default();
-            request["key"] = json!(encoded([last_key, b"\0"].concat()));
+            request["key"] = json!(encode_base64([last_key, b"\0"].concat()));
         }
     }
 
@@ -193,7 +197,7 @@ impl KvBackend for EtcdBackend {
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        let nothing = json!({"key": encoded(keys::PREFIX)});
+        let nothing = json!({"key": encode_base64(keys::PREFIX)});
         let range = self.0.ask("kv/range", &nothing)?;
         Ok(range.header.map(|header| header.cluster_id))
     }

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::json::encoded;
+use super::json::encode_base64;
 use super::keys;
 use crate::lock::to_millis;
-use crate::store::kv::{CellChange, Countdown, Mutation, Name, Snapshot};
+use crate::store::kv::{CellChange, CellName, Countdown, Mutation, Snapshot};
 
 /// What a change does to the etcd lease of its cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,10 +19,10 @@ pub(super) enum LeaseAction {
 }
 
 /// Returns the action for a change. A new holder never shares the lease of an old one.
-pub(super) fn action(change: &CellChange, snapshot: &Snapshot) -> LeaseAction {
+pub(super) fn lease_action(change: &CellChange, snapshot: &Snapshot) -> LeaseAction {
     let lasts = match change.name {
-        Name::Waiter(_) => change.keep,
-        Name::Slot(_) => change.lease,
+        CellName::Waiter(_) => change.keep,
+        CellName::Slot(_) => change.lease,
     };
     let seconds = lasts.map(|lasts| to_millis(lasts).div_ceil(1000).max(1));
     let old = snapshot.cell(&change.name).and_then(|cell| cell.timer);
@@ -39,7 +39,7 @@ pub(super) fn action(change: &CellChange, snapshot: &Snapshot) -> LeaseAction {
 
 /// Returns the transaction that makes all changes, each with its new or renewed lease, if the
 /// cells are still as expected. It always answers with the cells that the snapshot covers.
-pub(super) fn txn(
+pub(super) fn build_txn(
     snapshot: &Snapshot,
     now: i64,
     changes: &[(&CellChange, Option<Countdown>)],
@@ -47,57 +47,58 @@ pub(super) fn txn(
     let mut compare = Vec::new();
     let mut success = Vec::new();
     for &(change, lease) in changes {
-        let key = encoded(keys::of_cell(&snapshot.key, &change.name));
+        let key = encode_base64(keys::cell_key(&snapshot.key, &change.name));
         let revision = change.expected.unwrap_or(0).to_string();
         compare.push(json!({"key": key, "target": "MOD", "mod_revision": revision}));
         let old = snapshot.cell(&change.name);
         // Compare the value too: after a restore from backup, another holder's lock can have the
         // same revision.
         if let Some(old) = old {
-            compare.push(json!({"key": key, "target": "VALUE", "value": encoded(&old.stored)}));
+            compare
+                .push(json!({"key": key, "target": "VALUE", "value": encode_base64(&old.stored)}));
         }
 
         let value = change
             .apply(old, 0, now)
-            .map(|new| keys::value(new.mark, new.made_at, new.renewed_at, &new.text));
-        let Name::Slot(slot) = change.name else {
-            success.push(write(&key, value, lease));
+            .map(|new| keys::encode_cell(new.mark, new.made_at, new.renewed_at, &new.text));
+        let CellName::Slot(slot) = change.name else {
+            success.push(write_request(&key, value, lease));
             continue;
         };
-        success.push(write(&key, value, None));
+        success.push(write_request(&key, value, None));
 
         // A slot's cell outlives its etcd lease, which is attached to a second key instead.
-        let ends_lease = matches!(action(change, snapshot), LeaseAction::End(Some(_)));
+        let ends_lease = matches!(lease_action(change, snapshot), LeaseAction::End(Some(_)));
         if lease.is_some() || ends_lease {
-            let lease_key = encoded(keys::of_lease(&snapshot.key, slot));
+            let lease_key = encode_base64(keys::lease_key(&snapshot.key, slot));
             let seconds = lease.map(|lease| lease.seconds.to_string());
-            success.push(write(&lease_key, seconds, lease));
+            success.push(write_request(&lease_key, seconds, lease));
         }
     }
 
-    let reads = reads(snapshot);
+    let reads = read_requests(snapshot);
     success.extend(reads.clone());
     json!({"compare": compare, "success": success, "failure": reads})
 }
 
 /// Returns the requests that read the cells of a snapshot again.
-fn reads(snapshot: &Snapshot) -> Vec<Value> {
+fn read_requests(snapshot: &Snapshot) -> Vec<Value> {
     if snapshot.only_slots.is_empty() {
-        return vec![json!({"request_range": keys::all_of(&snapshot.key)})];
+        return vec![json!({"request_range": keys::key_range(&snapshot.key)})];
     }
 
     snapshot
         .only_slots
         .iter()
-        .map(|slot| keys::of_cell(&snapshot.key, &Name::Slot(*slot)))
-        .map(|key| json!({"request_range": {"key": encoded(key)}}))
+        .map(|slot| keys::cell_key(&snapshot.key, &CellName::Slot(*slot)))
+        .map(|key| json!({"request_range": {"key": encode_base64(key)}}))
         .collect()
 }
 
 /// Returns the request that sets an encoded key, or deletes it if there is no value.
-fn write(key: &str, value: Option<String>, lease: Option<Countdown>) -> Value {
+fn write_request(key: &str, value: Option<String>, lease: Option<Countdown>) -> Value {
     let lease = lease.map_or(0, |lease| lease.id).to_string();
-    match value.map(encoded) {
+    match value.map(encode_base64) {
         Some(value) => json!({"request_put": {"key": key, "value": value, "lease": lease}}),
         None => json!({"request_delete_range": {"key": key}}),
     }
@@ -114,17 +115,17 @@ mod tests {
 
     fn seen() -> Snapshot {
         let pairs = json!([
-            {"key": encoded("dblock/k\0live:0"), "value": encoded("30"), "lease": "7"},
-            {"key": encoded("dblock/k\0slot:0"), "value": encoded("5 100 200 old"),
+            {"key": encode_base64("dblock/k\0live:0"), "value": encode_base64("30"), "lease": "7"},
+            {"key": encode_base64("dblock/k\0slot:0"), "value": encode_base64("5 100 200 old"),
              "mod_revision": "6"},
         ]);
         let pairs: Vec<_> = serde_json::from_value(pairs).expect("pairs");
-        keys::read(&pairs, 300).remove(0)
+        keys::parse_snapshots(&pairs, 300).remove(0)
     }
 
     fn change(to: Mutation, lease: Option<u64>) -> CellChange {
         CellChange {
-            name: Name::Slot(0),
+            name: CellName::Slot(0),
             expected: Some(6),
             to,
             keep: None,
@@ -162,7 +163,7 @@ mod tests {
             (Mutation::Removed, None, LeaseAction::End(Some(LEASE))),
         ] {
             let change = change(to, lease);
-            assert_eq!(action(&change, &seen()), expected, "{change:?}");
+            assert_eq!(lease_action(&change, &seen()), expected, "{change:?}");
         }
     }
 
@@ -170,17 +171,17 @@ mod tests {
     fn a_change_is_one_transaction() {
         let seen = seen();
         let renewed = change(Mutation::Renewed("new".into()), Some(30_000));
-        assert!(seen.fits(std::slice::from_ref(&renewed)));
-        let renewed = txn(&seen, 400, &[(&renewed, Some(LEASE))]);
+        assert!(seen.matches_expected(std::slice::from_ref(&renewed)));
+        let renewed = build_txn(&seen, 400, &[(&renewed, Some(LEASE))]);
         assert_eq!(renewed["compare"][0]["mod_revision"], "6");
         let value = &renewed["success"][0]["request_put"]["value"];
-        assert_eq!(*value, encoded("5 100 400 new"));
+        assert_eq!(*value, encode_base64("5 100 400 new"));
         assert_eq!(renewed["success"][1]["request_put"]["lease"], "7");
         assert_eq!(renewed["success"][2], renewed["failure"][0]);
         let removed = change(Mutation::Removed, None);
-        let removed = txn(&seen, 400, &[(&removed, None)]);
+        let removed = build_txn(&seen, 400, &[(&removed, None)]);
         let gone = &removed["success"][1]["request_delete_range"]["key"];
-        assert_eq!(*gone, encoded("dblock/k\0live:0"));
+        assert_eq!(*gone, encode_base64("dblock/k\0live:0"));
     }
 
     #[test]
@@ -188,7 +189,7 @@ mod tests {
         let mut new = change(Mutation::Granted(String::new()), Some(1));
         new.expected = None;
         let key = Key::new("k").expect("a key");
-        assert!(!seen().fits(std::slice::from_ref(&new)));
-        assert!(Snapshot::new(key, 0, Vec::new()).fits(&[new]));
+        assert!(!seen().matches_expected(std::slice::from_ref(&new)));
+        assert!(Snapshot::new(key, 0, Vec::new()).matches_expected(&[new]));
     }
 }

@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 
-use super::json::{Body, KeyEvent, encoded};
+use super::json::{Body, KeyEvent, encode_base64};
 use super::keys;
 use crate::lock::Owner;
 use crate::store::kv::Snapshot;
@@ -13,8 +13,8 @@ use crate::store::kv::Snapshot;
 /// Returns the key or the range whose events concern a waiter.
 pub(super) fn watched_keys(snapshot: &Snapshot, waiter: &Owner) -> Value {
     match snapshot.ahead_of(waiter) {
-        Some(ahead) => json!({"key": encoded(keys::of_cell(&snapshot.key, &ahead.name))}),
-        None => keys::slots_of(&snapshot.key),
+        Some(ahead) => json!({"key": encode_base64(keys::cell_key(&snapshot.key, &ahead.name))}),
+        None => keys::slots_range(&snapshot.key),
     }
 }
 
@@ -27,7 +27,7 @@ pub(super) fn request(keys: &Value, revision: i64) -> Value {
 
 /// Returns whether a waiter should check the key again, or `None` if the watch has failed.
 /// A renewal, which writes both keys of a slot at once, wakes nobody.
-pub(super) fn wakes(line: &[u8]) -> Option<bool> {
+pub(super) fn should_wake(line: &[u8]) -> Option<bool> {
     let message: Body = serde_json::from_slice(line).ok()?;
     let watched = message.result.unwrap_or_default();
     if message.error.is_some() || (watched.canceled && watched.compact_revision == 0) {
@@ -54,13 +54,13 @@ mod tests {
     use super::*;
 
     fn event(kind: &str, key: &str, revision: u64) -> Value {
-        let kv = json!({"key": encoded(key), "mod_revision": revision.to_string()});
+        let kv = json!({"key": encode_base64(key), "mod_revision": revision.to_string()});
         json!({"type": kind, "kv": kv})
     }
 
     fn wakes(events: &[Value]) -> bool {
         let line = json!({"result": {"events": events}});
-        super::wakes(line.to_string().as_bytes()).expect("a message")
+        super::should_wake(line.to_string().as_bytes()).expect("a message")
     }
 
     #[test]
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn ended_watch_is_a_failure() {
-        let read = |line: &str| super::wakes(line.as_bytes());
+        let read = |line: &str| super::should_wake(line.as_bytes());
         let compacted = r#"{"result":{"canceled":true,"compact_revision":"9"}}"#;
         assert!(read(compacted).expect("a message"));
         assert!(read(r#"{"result":{"canceled":true,"cancel_reason":"no"}}"#).is_none());
@@ -88,19 +88,19 @@ mod tests {
     #[test]
     fn each_waiter_watches_the_one_ahead() {
         let pairs = json!([
-            {"key": encoded("dblock/k\0waiter:a"), "mod_revision": "5"},
-            {"key": encoded("dblock/k\0waiter:b"), "mod_revision": "4"},
-            {"key": encoded("dblock/k\0waiter:c"), "mod_revision": "6"},
+            {"key": encode_base64("dblock/k\0waiter:a"), "mod_revision": "5"},
+            {"key": encode_base64("dblock/k\0waiter:b"), "mod_revision": "4"},
+            {"key": encode_base64("dblock/k\0waiter:c"), "mod_revision": "6"},
         ]);
         let pairs: Vec<_> = serde_json::from_value(pairs).expect("pairs");
-        let seen = keys::read(&pairs, 0).remove(0);
+        let seen = keys::parse_snapshots(&pairs, 0).remove(0);
         let watched = |id: &str| {
             let request = request(&watched_keys(&seen, &Owner::from_store(id.into())), 7);
             assert_eq!(request["create_request"]["start_revision"], "8");
             request["create_request"]["key"].clone()
         };
-        assert_eq!(watched("c"), encoded("dblock/k\0waiter:a"));
-        assert_eq!(watched("a"), encoded("dblock/k\0waiter:b"));
-        assert_eq!(watched("b"), encoded("dblock/k\0live:"));
+        assert_eq!(watched("c"), encode_base64("dblock/k\0waiter:a"));
+        assert_eq!(watched("a"), encode_base64("dblock/k\0waiter:b"));
+        assert_eq!(watched("b"), encode_base64("dblock/k\0live:"));
     }
 }

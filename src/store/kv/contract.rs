@@ -25,7 +25,7 @@ pub(crate) trait KvBackend: Debug + Send {
     /// expected, if the snapshot is too old to rely on, or if they grant a lease while the server
     /// is [closed](Snapshot::closed). With no `changes`, this only reads the key. The answer has
     /// all cells of the key, or at least those in [`Snapshot::only_slots`].
-    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed>;
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome>;
 
     /// Waits until the replicas have everything that the server has stored. A change that
     /// [extends a lease](CellChange::extends_lease) does that by itself. The default is for servers
@@ -51,19 +51,19 @@ pub(crate) trait KvBackend: Debug + Send {
     fn cluster_id(&mut self) -> Result<Option<String>>;
 
     /// Identifies the server process that answered last.
-    fn process(&self) -> Option<&str> {
+    fn process_id(&self) -> Option<&str> {
         None
     }
 }
 
 /// The name of a cell under its key. As text: `slot:0`, `waiter:UUID`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Name {
+pub(crate) enum CellName {
     Slot(u16),
     Waiter(Owner),
 }
 
-impl Display for Name {
+impl Display for CellName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Slot(slot) => write!(f, "slot:{slot}"),
@@ -72,7 +72,7 @@ impl Display for Name {
     }
 }
 
-impl FromStr for Name {
+impl FromStr for CellName {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
@@ -87,7 +87,7 @@ impl FromStr for Name {
 /// A cell. Times are in milliseconds since 1970 UTC, by the server's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cell {
-    pub(crate) name: Name,
+    pub(crate) name: CellName,
     pub(crate) text: String,
     /// A sequence number, larger than that of any earlier cell. A lease's mark is its token.
     pub(crate) mark: u64,
@@ -125,12 +125,12 @@ pub(crate) struct Snapshot {
     pub(crate) only_slots: Vec<u16>,
     /// The version of all cells together, if the server has one.
     pub(crate) revision: Option<i64>,
-    pub(crate) basis: Basis,
+    pub(crate) basis: Freshness,
 }
 
 /// How reliable a [`Snapshot`] is, from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Basis {
+pub(crate) enum Freshness {
     /// An assumption, an entry of a list, or an answer from before a sleep or an error.
     Guess,
     /// The answer to an earlier operation.
@@ -149,24 +149,24 @@ impl Snapshot {
             cells,
             only_slots: Vec::new(),
             revision: None,
-            basis: Basis::Current,
+            basis: Freshness::Current,
         }
     }
 
     /// Returns the guess that a key is unused.
     pub(super) fn unused(key: &Key) -> Self {
         Self {
-            basis: Basis::Guess,
+            basis: Freshness::Guess,
             ..Self::new(key.clone(), 0, Vec::new())
         }
     }
 
-    pub(crate) fn cell(&self, name: &Name) -> Option<&Cell> {
+    pub(crate) fn cell(&self, name: &CellName) -> Option<&Cell> {
         self.cells.iter().find(|cell| cell.name == *name)
     }
 
     /// Returns whether all cells are as the changes expect.
-    pub(crate) fn fits(&self, changes: &[CellChange]) -> bool {
+    pub(crate) fn matches_expected(&self, changes: &[CellChange]) -> bool {
         changes.iter().all(|change| {
             let version = self.cell(&change.name).map(|cell| cell.version);
             version == change.expected
@@ -175,21 +175,21 @@ impl Snapshot {
 
     /// Returns the cell of the waiter directly ahead of this one.
     pub(crate) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
-        let own = self.cell(&Name::Waiter(waiter.clone()))?;
+        let own = self.cell(&CellName::Waiter(waiter.clone()))?;
         self.cells
             .iter()
-            .filter(|cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own.mark)
+            .filter(|cell| matches!(cell.name, CellName::Waiter(_)) && cell.mark < own.mark)
             .max_by_key(|cell| cell.mark)
     }
 }
 
 /// The answer to [`KvBackend::change`]: whether any changes were made, and the key afterwards.
-pub(crate) type Changed = (bool, Snapshot);
+pub(crate) type ChangeOutcome = (bool, Snapshot);
 
 /// A change of one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CellChange {
-    pub(crate) name: Name,
+    pub(crate) name: CellName,
     /// The version that the cell must have. `None` if there must be no such cell.
     pub(crate) expected: Option<u64>,
     pub(crate) to: Mutation,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Cell, Countdown, Mutation, Name, Snapshot};
+use super::{Cell, CellName, Countdown, Mutation, Snapshot};
 use crate::fuzz;
 use crate::lock::{Key, Revive, Ttl, rules};
 use crate::schedule::ScheduleState;
@@ -38,7 +38,7 @@ fn extreme_numbers_do_not_overflow() {
 fn seen(text: &str) -> Option<Snapshot> {
     let mut parts = text.splitn(4, ' ');
     let cell = Cell {
-        name: parts.next()?.parse::<Name>().ok()?,
+        name: parts.next()?.parse::<CellName>().ok()?,
         made_at: parts.next()?.parse().ok()?,
         renewed_at: parts.next()?.parse().ok()?,
         text: parts.next()?.to_owned(),
@@ -51,7 +51,7 @@ fn seen(text: &str) -> Option<Snapshot> {
 }
 
 fn check(mut snapshot: Snapshot) -> bool {
-    let (mut rows, now) = (snapshot.rows(), snapshot.moment());
+    let (mut rows, now) = (snapshot.rows(), snapshot.now_for_rules());
     let Some(mut row) = rows.values().next().cloned() else {
         return snapshot
             .waiters()
@@ -59,7 +59,8 @@ fn check(mut snapshot: Snapshot) -> bool {
             .any(|waiter| !waiter.host.is_empty());
     };
     let mut cell = snapshot.cells.remove(0);
-    let (Mutation::New(text) | Mutation::Restored(text, ..)) = snapshot.changes(&rows).remove(0).to
+    let (Mutation::New(text) | Mutation::Restored(text, ..)) =
+        snapshot.slot_changes(&rows).remove(0).to
     else {
         panic!("the row is not written");
     };
@@ -76,10 +77,10 @@ fn check(mut snapshot: Snapshot) -> bool {
     let _holders = rules::holders(&rows, now);
     let ttl = Ttl::new(Duration::from_secs(30)).expect("a TTL");
     let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
-    let _due = ScheduleState::of(&rows, now).map(|state| {
+    let _due = ScheduleState::from_rows(&rows, now).map(|state| {
         (
             state.job.first_open_due_time(),
-            state.job.late(),
+            state.job.overdue_by(),
             state.advice().mismatch(),
         )
     });

@@ -30,7 +30,7 @@ mod store;
 mod tests;
 
 pub(super) use contract::{
-    Basis, Cell, CellChange, Changed, Countdown, KvBackend, Mutation, Name, Snapshot,
+    Cell, CellChange, CellName, ChangeOutcome, Countdown, Freshness, KvBackend, Mutation, Snapshot,
 };
 pub(super) use quorum::Quorum;
 pub(super) use store::KvStore;

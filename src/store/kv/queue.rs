@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, KvBackend, Snapshot};
+use super::contract::{Freshness, KvBackend, Snapshot};
 use super::quorum::Quorum;
-use super::store::{KvStore, settling};
+use super::store::{KvStore, settling_holder};
 use crate::lock::{Holder, Key, Terms, Waiter};
 use crate::store::parts::{Locks, Waiters};
 use crate::store::queue::{
@@ -25,7 +25,11 @@ impl<C: KvBackend> Waiters for KvStore<C> {
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        Ok(self.all(key)?.iter().flat_map(Snapshot::waiters).collect())
+        Ok(self
+            .read_snapshots(key)?
+            .iter()
+            .flat_map(Snapshot::waiters)
+            .collect())
     }
 }
 
@@ -37,36 +41,36 @@ impl<C: KvBackend> QueueStore for KvStore<C> {
     fn look(&mut self, waiter: &Waiter, plan: LookPlan) -> Result<QueueView> {
         let key = &waiter.key;
         // The sleep starts from what the caller has last seen, so that it misses no later change.
-        let last_seen = self.begin().remembered(key);
+        let last_seen = self.begin_operation().cached_snapshot(key);
 
         if plan.renews {
             let ((), snapshot) =
-                self.decide(key, |snapshot| ((), vec![snapshot.enqueue(waiter)]))?;
+                self.decide_and_apply(key, |snapshot| ((), vec![snapshot.waiter_upsert(waiter)]))?;
             if plan.sleep.is_zero() {
-                return Ok(view(&snapshot, waiter));
+                return Ok(queue_view(&snapshot, waiter));
             }
         }
         if !plan.sleep.is_zero() {
-            self.demote(Basis::Guess);
+            self.demote_cache(Freshness::Guess);
             self.cells.sleep(&last_seen, &waiter.id, plan.sleep)?;
         }
 
-        Ok(view(&self.begin().read(key)?, waiter))
+        Ok(queue_view(&self.begin_operation().read(key)?, waiter))
     }
 
     /// These servers take thousands of connections, so no waiter is ever far.
     fn disconnect(&mut self) {}
 }
 
-fn view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
-    let queue = snapshot.queue();
+fn queue_view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
+    let queue = snapshot.queued_cells();
     let ahead: Vec<_> = queue
         .iter()
         .take_while(|(id, _)| **id != waiter.id)
         .map(|&(id, cell)| WaiterAhead {
             id: id.clone(),
             version: cell.version,
-            waiting: snapshot.since(cell.made_at),
+            waiting: snapshot.elapsed_since(cell.made_at),
             is_disconnected: false,
         })
         .collect();
@@ -74,7 +78,7 @@ fn view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
     // A closed server would refuse the first waiter, and the others would take that one for dead.
     let mut rows = snapshot.holders();
     if !snapshot.closed.is_zero() && count_obstacles(&rows) == 0 {
-        rows.extend(settling(snapshot));
+        rows.extend(settling_holder(snapshot));
     }
 
     QueueView {
@@ -101,7 +105,7 @@ impl<C: KvBackend> Waiters for Quorum<C> {
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.first(|server| server.waiters(key))
+        self.first_answer(|server| server.waiters(key))
     }
 }
 
@@ -112,7 +116,7 @@ impl<C: KvBackend> QueueStore for Quorum<C> {
 
     /// The queue is that of the first server that answers, but the majority says whether the key is free.
     fn look(&mut self, waiter: &Waiter, plan: LookPlan) -> Result<QueueView> {
-        let mut view = self.first(|server| server.look(waiter, plan))?;
+        let mut view = self.first_answer(|server| server.look(waiter, plan))?;
         let rows = self.holders(Some(&waiter.key))?;
 
         // A release may have reached that server before the majority, and will not wake the waiter

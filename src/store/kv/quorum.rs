@@ -24,7 +24,7 @@ use crate::lock::{
 use crate::records::Mark;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
-use crate::store::finding::PERSISTENCE;
+use crate::store::finding::PERSISTENCE_CHECK;
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records};
 use crate::store::queue::Queue;
@@ -36,7 +36,7 @@ use crate::system::clock::{self, Tick};
 
 /// Attempts with one lead server before a client tries the next. The lead may be stuck with a lease
 /// that its holder could not release.
-const ROUNDS: usize = 5;
+const ROUNDS_PER_LEAD: usize = 5;
 /// How long a client may take between reading a key's state and copying it to another server.
 const COPY_TIME: Duration = Duration::from_millis(250);
 /// Maximum rounds in which `retire` removes rows that other clients have copied back.
@@ -64,12 +64,12 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Returns the size of a majority.
-    fn needed(&self) -> usize {
+    fn majority_size(&self) -> usize {
         self.servers.len() / 2 + 1
     }
 
     /// Asks all servers at once. `call` also gets the server's number.
-    fn each<T: Send>(
+    fn call_all<T: Send>(
         &mut self,
         call: impl Fn(usize, &mut KvStore<C>) -> Result<T> + Sync,
     ) -> Vec<Result<T>> {
@@ -94,12 +94,12 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Asks some servers at once. The others count as unreachable.
-    fn each_of<T: Send>(
+    fn call_some<T: Send>(
         &mut self,
         servers: &[usize],
         call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
     ) -> Vec<Result<T>> {
-        self.each(|number, server| {
+        self.call_all(|number, server| {
             if servers.contains(&number) {
                 call(server)
             } else {
@@ -109,7 +109,7 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Returns the answers if a majority has answered.
-    fn agreed<T>(&self, answers: Vec<Result<T>>) -> Result<Vec<T>> {
+    fn require_majority<T>(&self, answers: Vec<Result<T>>) -> Result<Vec<T>> {
         let errors: Vec<&StoreError> = answers
             .iter()
             .filter_map(|answer| answer.as_ref().err())
@@ -119,7 +119,7 @@ impl<C: KvBackend> Quorum<C> {
 
         // A permanent error is the most informative.
         let worst = match errors.iter().min_by_key(|error| error.is_retryable()) {
-            Some(worst) if all - failed < self.needed() => worst,
+            Some(worst) if all - failed < self.majority_size() => worst,
             _ => return Ok(answers.into_iter().flatten().collect()),
         };
 
@@ -139,15 +139,15 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Returns how many answers have to agree for a majority, if the silent servers are assumed to agree
     /// too. With five servers and four answers, that is two.
-    fn majority_of<T>(&self, answers: &[T]) -> usize {
-        self.needed() - (self.servers.len() - answers.len())
+    fn agreement_needed<T>(&self, answers: &[T]) -> usize {
+        self.majority_size() - (self.servers.len() - answers.len())
     }
 
     /// Fails if two hosts in the URL are the same server, which must not vote twice.
     fn check_distinct(&self) -> Result<()> {
         let mut seen = HashSet::new();
         for server in &self.servers {
-            if let Some(process) = server.cells.process()
+            if let Some(process) = server.cells.process_id()
                 && !seen.insert(process)
             {
                 let why = "the URL names the same server more than once: 'quorum' needs \
@@ -159,53 +159,57 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Calls all servers, and returns the answers of at least a majority.
-    fn ask<T: Send>(
+    fn ask_majority<T: Send>(
         &mut self,
         call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
     ) -> Result<Vec<T>> {
-        let answers = self.each(|_, server| call(server));
-        self.agreed(answers)
+        let answers = self.call_all(|_, server| call(server));
+        self.require_majority(answers)
     }
 
     /// Like [`Self::ask`], for a call that reads a key. It also copies the key's newest records to each
     /// server that has answered, so a rolling restart loses nothing.
-    fn ask_about<T: Send>(
+    fn ask_and_share_records<T: Send>(
         &mut self,
         key: &Key,
         call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
     ) -> Result<Vec<T>> {
-        let answers = self.each(|_, server| call(server));
-        self.share_records(key, &answering(&answers));
-        self.agreed(answers)
+        let answers = self.call_all(|_, server| call(server));
+        self.share_records(key, &answering_servers(&answers));
+        self.require_majority(answers)
     }
 
     /// Copies a key's records to the `servers` that lag behind. It compares their cached answers first,
     /// so it sends no request while they agree.
     fn share_records(&mut self, key: &Key, servers: &[usize]) {
-        let (lagging, _) = self.lagging(key, servers);
+        let (lagging, _) = self.lagging_servers(key, servers);
         if lagging.is_empty() {
             return;
         }
 
         // Read again: the cached snapshots may be stale, or from the middle of a `retire`.
-        let read = self.each_of(servers, |server| server.holders(Some(key)));
-        let (lagging, sources) = self.lagging(key, &answering(&read));
+        let read = self.call_some(servers, |server| server.holders(Some(key)));
+        let (lagging, sources) = self.lagging_servers(key, &answering_servers(&read));
         // After a failure, the next use of the key tries again.
-        self.each_of(&lagging, |server| server.catch_up(key, &sources));
+        self.call_some(&lagging, |server| server.catch_up(key, &sources));
     }
 
     /// Returns the `servers` whose records of a key are outdated, and the snapshots to copy from.
-    fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(RecordKind, Snapshot)>) {
+    fn lagging_servers(
+        &self,
+        key: &Key,
+        servers: &[usize],
+    ) -> (Vec<usize>, Vec<(RecordKind, Snapshot)>) {
         let snapshots: Vec<Snapshot> = servers
             .iter()
-            .map(|&server| self.servers[server].remembered(key))
+            .map(|&server| self.servers[server].cached_snapshot(key))
             .collect();
 
         let mut sources = Vec::new();
         for record in RecordKind::ALL {
             let newest = snapshots
                 .iter()
-                .max_by_key(|snapshot| record.rank(snapshot));
+                .max_by_key(|snapshot| record.source_rank(snapshot));
             if let Some(newest) = newest {
                 sources.push((record, newest.clone()));
             }
@@ -215,7 +219,7 @@ impl<C: KvBackend> Quorum<C> {
         for (server, own) in servers.iter().zip(&snapshots) {
             let needs_copy = sources
                 .iter()
-                .any(|(record, source)| !record.copy(source, own).is_empty());
+                .any(|(record, source)| !record.changes_to_copy(source, own).is_empty());
             if needs_copy {
                 lagging.push(*server);
             }
@@ -224,7 +228,10 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Returns the answer of the first server that has one.
-    pub(super) fn first<T>(&mut self, call: impl Fn(&mut KvStore<C>) -> Result<T>) -> Result<T> {
+    pub(super) fn first_answer<T>(
+        &mut self,
+        call: impl Fn(&mut KvStore<C>) -> Result<T>,
+    ) -> Result<T> {
         let mut last = Unreachable("there is no server".to_owned());
         for server in &mut self.servers {
             match call(server) {
@@ -237,8 +244,13 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Asks the other servers for the lease that `lead` has granted. Returns `Busy` if no majority grants
     /// it.
-    fn complete(&mut self, request: &Request, lead: usize, granted: &Acquired) -> Result<Acquired> {
-        let answers = self.each(|number, server| {
+    fn complete_grant(
+        &mut self,
+        request: &Request,
+        lead: usize,
+        granted: &Acquired,
+    ) -> Result<Acquired> {
+        let answers = self.call_all(|number, server| {
             if number == lead {
                 Ok(granted.clone())
             } else {
@@ -252,7 +264,7 @@ impl<C: KvBackend> Quorum<C> {
         }
 
         let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));
-        let answers = self.agreed(answers).map_err(unknown_outcome)?;
+        let answers = self.require_majority(answers).map_err(unknown_outcome)?;
         forgotten.map_err(unknown_outcome)?;
 
         let mut holders = Vec::new();
@@ -261,20 +273,20 @@ impl<C: KvBackend> Quorum<C> {
                 holders.extend(rows);
             }
         }
-        Ok(Acquired::Busy(common(holders, 1)))
+        Ok(Acquired::Busy(majority_rows(holders, 1)))
     }
 
     /// Stores the largest token in `answers` on each server that has granted the lease. Returns the
     /// grant with that token, or `None` unless a majority has stored it.
     fn agree_on_token(&mut self, answers: &[Result<Acquired>]) -> Option<Grant> {
         let grants: Vec<&Grant> = answers.iter().filter_map(grant_in).collect();
-        if grants.len() < self.needed() {
+        if grants.len() < self.majority_size() {
             return None;
         }
 
         let token = grants.iter().map(|grant| grant.token).max()?;
-        let raised = self.each(|number, server| match grant_in(&answers[number]) {
-            Some(grant) => server.begin().set_token(grant, token),
+        let raised = self.call_all(|number, server| match grant_in(&answers[number]) {
+            Some(grant) => server.begin_operation().set_token(grant, token),
             None => Ok(None),
         });
 
@@ -282,7 +294,7 @@ impl<C: KvBackend> Quorum<C> {
         raised
             .into_iter()
             .filter_map(|answer| answer.ok().flatten())
-            .nth(self.needed() - 1)
+            .nth(self.majority_size() - 1)
     }
 
     /// Decides whether a lease that a majority has stored is `Granted` or `Contested`.
@@ -317,12 +329,12 @@ impl<C: KvBackend> Quorum<C> {
         }
 
         // An expired lease that only a minority has cannot be revived.
-        Ok(Acquired::granted(grant, request, rows))
+        Ok(Acquired::from_grant(grant, request, rows))
     }
 
     /// Copies a lease to the servers that lack it. Such a server was down at the grant, or gave the slot
     /// to a client that got no majority.
-    fn spread(&mut self, grant: &Grant, lacking: &[usize]) {
+    fn copy_lease_to(&mut self, grant: &Grant, lacking: &[usize]) {
         if lacking.is_empty() {
             return;
         }
@@ -334,7 +346,7 @@ impl<C: KvBackend> Quorum<C> {
             .find(|row| row.grant == *grant);
         if let Some(row) = lease {
             // After a failure, the next renewal tries again.
-            self.each_of(lacking, |server| server.adopt(&row));
+            self.call_some(lacking, |server| server.adopt_lease(&row));
         }
     }
 }
@@ -352,7 +364,7 @@ fn unknown_outcome(error: StoreError) -> StoreError {
 }
 
 /// Returns the numbers of the servers that have answered.
-fn answering<T>(answers: &[Result<T>]) -> Vec<usize> {
+fn answering_servers<T>(answers: &[Result<T>]) -> Vec<usize> {
     (0..answers.len())
         .filter(|at| answers[*at].is_ok())
         .collect()
@@ -360,17 +372,17 @@ fn answering<T>(answers: &[Result<T>]) -> Vec<usize> {
 
 /// Returns the rows that at least `needed` servers have. A row on fewer servers is left over from a
 /// failed attempt, or from a release that did not reach those servers.
-fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
+fn majority_rows(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
     let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
     rows.sort_by_cached_key(place);
     rows.chunk_by(|a, b| place(a) == place(b))
-        .filter_map(|slot| common_row(slot, needed))
+        .filter_map(|slot| majority_row(slot, needed))
         .cloned()
         .collect()
 }
 
 /// Returns the row to report for one slot, given the row that each server has in it.
-fn common_row(rows: &[Holder], needed: usize) -> Option<&Holder> {
+fn majority_row(rows: &[Holder], needed: usize) -> Option<&Holder> {
     let votes = |row: &Holder| rows.iter().filter(|other| is_copy_of(row, other)).count();
     let winner = rows
         .iter()
@@ -415,21 +427,24 @@ impl<C: KvBackend> Locks for Quorum<C> {
         let mut round = 0;
         let mut busy = None;
         loop {
-            let answers = self.each(|_, server| server.holders(Some(&request.key)));
-            let reached = answering(&answers);
+            let answers = self.call_all(|_, server| server.holders(Some(&request.key)));
+            let reached = answering_servers(&answers);
             self.check_distinct()?;
             self.share_records(&request.key, &reached);
 
-            let rows_by_server = self.agreed(answers)?;
-            let rows = common(rows_by_server.concat(), self.majority_of(&rows_by_server));
+            let rows_by_server = self.require_majority(answers)?;
+            let rows = majority_rows(
+                rows_by_server.concat(),
+                self.agreement_needed(&rows_by_server),
+            );
             if request.is_refused_by(&rows) {
                 return Ok(Acquired::Busy(rows));
             }
 
-            let lead = reached[round / ROUNDS % reached.len()];
+            let lead = reached[round / ROUNDS_PER_LEAD % reached.len()];
             let answer = match self.servers[lead].acquire(request) {
                 Ok(answer @ (Acquired::Granted(_) | Acquired::Contested(..))) => {
-                    Ok(self.complete(request, lead, &answer)?)
+                    Ok(self.complete_grant(request, lead, &answer)?)
                 }
                 answer => answer,
             };
@@ -442,7 +457,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
 
             let pause = Duration::from_millis(fastrand::u64(5..30));
             round += 1;
-            if round == ROUNDS * self.servers.len() || clock::now() + pause >= deadline {
+            if round == ROUNDS_PER_LEAD * self.servers.len() || clock::now() + pause >= deadline {
                 return match busy {
                     Some(busy) => Ok(busy),
                     None => answer,
@@ -453,7 +468,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        let renewed = self.each(|_, server| server.renew(grant, ttl, revive));
+        let renewed = self.call_all(|_, server| server.renew(grant, ttl, revive));
 
         let mut extended = 0;
         let mut lacking = Vec::new();
@@ -470,22 +485,23 @@ impl<C: KvBackend> Locks for Quorum<C> {
             }
         }
 
-        if extended >= self.needed() {
-            self.spread(grant, &lacking);
-            self.share_records(&grant.key, &answering(&renewed));
+        if extended >= self.majority_size() {
+            self.copy_lease_to(grant, &lacking);
+            self.share_records(&grant.key, &answering_servers(&renewed));
             return Ok(Renewed::Extended);
         }
 
         // The servers that did not answer may still have the lease.
-        if extended < self.majority_of(&self.agreed(renewed)?) {
-            return Ok(Renewed::Lost(common(others, 1)));
+        if extended < self.agreement_needed(&self.require_majority(renewed)?) {
+            return Ok(Renewed::Lost(majority_rows(others, 1)));
         }
         let text = "too few servers have extended the lease: see 'dblock doctor'";
         Err(Unavailable(text.to_owned()))
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let released = self.ask_about(&grant.key, |server| server.release(grant, end, entry))?;
+        let released =
+            self.ask_and_share_records(&grant.key, |server| server.release(grant, end, entry))?;
         Ok(if released.contains(&Released::Released) {
             Released::Released
         } else {
@@ -494,39 +510,48 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        let revoked = self.ask(|server| server.revoke(grant, revocation))?;
-        Ok(revoked.iter().filter(|held| **held).count() >= self.majority_of(&revoked))
+        let revoked = self.ask_majority(|server| server.revoke(grant, revocation))?;
+        Ok(revoked.iter().filter(|held| **held).count() >= self.agreement_needed(&revoked))
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         let overtaken = self.queue.forget(owners);
-        self.ask(|server| server.forget_with(key, owners, &overtaken))
+        self.ask_majority(|server| server.forget_owners_and_dead(key, owners, &overtaken))
             .map(drop)
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let answers = self.ask(|server| server.holders(key))?;
-        Ok(common(answers.concat(), self.majority_of(&answers)))
+        let answers = self.ask_majority(|server| server.holders(key))?;
+        Ok(majority_rows(
+            answers.concat(),
+            self.agreement_needed(&answers),
+        ))
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
         let silent = || Unreachable("the server has not answered".to_owned());
         let answers = self
-            .ask(|server| server.peek(key, deadline).ok_or_else(silent))
+            .ask_majority(|server| server.peek(key, deadline).ok_or_else(silent))
             .ok()?;
-        Some(common(answers.concat(), self.majority_of(&answers)))
+        Some(majority_rows(
+            answers.concat(),
+            self.agreement_needed(&answers),
+        ))
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        Ok(Page::of(self.holders(None)?, after, limit))
+        Ok(Page::from_rows(self.holders(None)?, after, limit))
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
-        self.ask(|server| server.block(key, length, by)).map(drop)
+    fn block(&mut self, key: &Key, duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.ask_majority(|server| server.block(key, duration, by))
+            .map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        Ok(self.ask(|server| server.unblock(key))?.contains(&true))
+        Ok(self
+            .ask_majority(|server| server.unblock(key))?
+            .contains(&true))
     }
 }
 
@@ -535,7 +560,7 @@ impl<C: KvBackend> Records for Quorum<C> {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
         let mut schedules = Vec::new();
         let mut services = Vec::new();
-        for copy in self.ask(|server| server.declarations(key))? {
+        for copy in self.ask_majority(|server| server.declarations(key))? {
             schedules.extend(copy.schedules);
             services.extend(copy.services);
         }
@@ -551,7 +576,7 @@ impl<C: KvBackend> Records for Quorum<C> {
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
-        Ok(self.ask(|server| server.marks(key))?.concat())
+        Ok(self.ask_majority(|server| server.marks(key))?.concat())
     }
 
     fn amend<T: Send>(
@@ -562,8 +587,8 @@ impl<C: KvBackend> Records for Quorum<C> {
     ) -> Result<Vec<T>> {
         let call = |server: &mut KvStore<C>| server.amend(key, amendment, &rule);
         let answers = match amendment {
-            Amendment::Decision | Amendment::OfSlots(_) => self.ask_about(key, call)?,
-            Amendment::EndOfRun => self.ask(call)?,
+            Amendment::Decision | Amendment::OfSlots(_) => self.ask_and_share_records(key, call)?,
+            Amendment::EndOfRun => self.ask_majority(call)?,
         };
         Ok(answers.into_iter().flatten().collect())
     }
@@ -586,9 +611,9 @@ impl<C: KvBackend> Records for Quorum<C> {
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        let answers = self.each(|_, server| server.retire_rows(key, |_| true));
-        let mut reached = answering(&answers);
-        let retired = self.agreed(answers)?.concat();
+        let answers = self.call_all(|_, server| server.retire_rows(key, |_| true));
+        let mut reached = answering_servers(&answers);
+        let retired = self.require_majority(answers)?.concat();
 
         // A concurrent run assumes that the cleared servers have lost their data, and copies the rows
         // back. So remove those copies too. The run's own rows have new owner ids, and stay.
@@ -596,8 +621,8 @@ impl<C: KvBackend> Records for Quorum<C> {
             for _ in 0..RETIRE_ROUNDS {
                 clock::pause(COPY_TIME);
                 let is_copy = |owner: &Owner| retired.contains(owner);
-                let answers = self.each_of(&reached, |server| server.retire_rows(key, is_copy));
-                reached = answering(&answers);
+                let answers = self.call_some(&reached, |server| server.retire_rows(key, is_copy));
+                reached = answering_servers(&answers);
                 if answers.iter().flatten().all(Vec::is_empty) {
                     break;
                 }
@@ -621,7 +646,7 @@ impl<C: KvBackend> Records for Quorum<C> {
 impl<C: KvBackend> Admin for Quorum<C> {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let most = self
-            .ask(|server| server.sweep(keep))?
+            .ask_majority(|server| server.sweep(keep))?
             .into_iter()
             .max_by_key(|swept| (swept.more, swept.expired.len()));
         Ok(most.unwrap_or_default())
@@ -636,7 +661,7 @@ impl<C: KvBackend> Admin for Quorum<C> {
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
-        let answers = self.ask(|server| server.examine())?;
+        let answers = self.ask_majority(|server| server.examine())?;
         let summary = format!("{} of {} answer", answers.len(), self.servers.len());
         let servers = Finding::fine("servers", summary).warn_if(
             answers.len() < self.servers.len(),
@@ -652,7 +677,10 @@ impl<C: KvBackend> Admin for Quorum<C> {
         findings.retain(|finding| checks.insert(finding.check));
 
         // A restarted server gets a key's records back only when a client uses that key.
-        for finding in findings.iter_mut().filter(|it| it.check == PERSISTENCE) {
+        for finding in findings
+            .iter_mut()
+            .filter(|finding| finding.check == PERSISTENCE_CHECK)
+        {
             finding.why = "if the servers restart, even one at a time, they forget blocks and which \
                            jobs have run, so that a job may run again";
             finding.remedy = "set appendonly to yes on every server".into();
@@ -663,11 +691,11 @@ impl<C: KvBackend> Admin for Quorum<C> {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        self.first(Admin::time)
+        self.first_answer(Admin::time)
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        self.first(Admin::cluster_id)
+        self.first_answer(Admin::cluster_id)
     }
 
     fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {

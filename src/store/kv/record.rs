@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::contract::{Cell, CellChange, Mutation, Name, Snapshot};
+use super::contract::{Cell, CellChange, CellName, Mutation, Snapshot};
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
     Claimant, Grant, Holder, Kind, Now, Owner, Phase, Revocation, Row, Token, Waiter,
@@ -24,14 +24,14 @@ use crate::store::queue::{HEARTBEAT, WaiterAhead};
 
 /// How long the server keeps a cell after its lease, so that `status` shows expired leases, and
 /// holders that were late can renew them.
-const LEFTOVER: Duration = Duration::from_secs(24 * 3600);
+const KEEP_AFTER_END: Duration = Duration::from_secs(24 * 3600);
 
 /// The milliseconds that a lease appears to have left if it has expired by the clock, but the
 /// server's own timer still runs.
-const OVERDUE: i64 = 500;
+const OVERDUE_REMAINING_MS: i64 = 500;
 
 /// The token of a grant that is not stored yet. The real one is the new cell's sequence number.
-pub(super) const UNKNOWN: Token = Token(0);
+pub(super) const UNKNOWN_TOKEN: Token = Token(0);
 
 /// The text of a slot's cell, in JSON. Durations are in milliseconds.
 ///
@@ -89,20 +89,20 @@ struct WaiterRecord {
 }
 
 impl WaiterRecord {
-    fn of(cell: &Cell) -> Self {
+    fn from_cell(cell: &Cell) -> Self {
         serde_json::from_str(&cell.text).unwrap_or_default()
     }
 }
 
 impl SlotRecord {
-    fn of(row: &Row) -> Self {
+    fn from_row(row: &Row) -> Self {
         let lasts = match row.phase {
             Phase::Held | Phase::Revoked => Some(to_millis(row.ttl)),
             Phase::Released | Phase::Done => Some(0),
             Phase::Blocked if row.expires_at == i64::MAX => None,
             Phase::Blocked => {
-                let length = row.expires_at.saturating_sub(row.granted_at);
-                Some(to_millis(millis(length)))
+                let block_ms = row.expires_at.saturating_sub(row.granted_at);
+                Some(to_millis(millis(block_ms)))
             }
         };
 
@@ -119,15 +119,15 @@ impl SlotRecord {
             reason: revocation.and_then(|revocation| revocation.reason.clone()),
             lasts,
             delay: row.delay,
-            keep: length_of_term(row.granted_at, row.keep_until),
-            done: length_of_term(row.granted_at, row.done_until),
+            keep: deadline_to_offset(row.granted_at, row.keep_until),
+            done: deadline_to_offset(row.granted_at, row.done_until),
         }
     }
 
-    fn row(self, snapshot: &Snapshot, slot: u16, cell: &Cell) -> Row {
+    fn into_row(self, snapshot: &Snapshot, slot: u16, cell: &Cell) -> Row {
         let phase = Phase::from_store(&self.phase);
         let end = match self.lasts {
-            Some(length) => cell.renewed_at.saturating_add_unsigned(length),
+            Some(lasts_ms) => cell.renewed_at.saturating_add_unsigned(lasts_ms),
             None => i64::MAX,
         };
         let expires_at = if matches!(phase, Phase::Released | Phase::Done) {
@@ -135,7 +135,7 @@ impl SlotRecord {
             end.min(snapshot.now)
         } else if cell.timer.is_some() && end <= snapshot.now {
             // The clock may have jumped. The lease is held until the server's own timer runs out.
-            snapshot.now.saturating_add(OVERDUE)
+            snapshot.now.saturating_add(OVERDUE_REMAINING_MS)
         } else {
             end
         };
@@ -158,15 +158,15 @@ impl SlotRecord {
             acquired_at: Some(cell.made_at),
             expires_at,
             delay: self.delay,
-            keep_until: end_of_term(cell.made_at, self.keep),
-            done_until: end_of_term(cell.made_at, self.done),
+            keep_until: offset_to_deadline(cell.made_at, self.keep),
+            done_until: offset_to_deadline(cell.made_at, self.done),
         }
     }
 }
 
 /// Converts a deadline such as [`Row::keep_until`] to milliseconds after the grant. In both forms,
 /// 0 means that there is no deadline.
-fn length_of_term(granted_at: i64, end: i64) -> i64 {
+fn deadline_to_offset(granted_at: i64, end: i64) -> i64 {
     if end == 0 {
         0
     } else {
@@ -175,17 +175,17 @@ fn length_of_term(granted_at: i64, end: i64) -> i64 {
 }
 
 /// The inverse of [`deadline_to_offset`].
-fn end_of_term(granted_at: i64, length: i64) -> i64 {
-    if length == 0 {
+fn offset_to_deadline(granted_at: i64, offset: i64) -> i64 {
+    if offset == 0 {
         0
     } else {
-        granted_at.saturating_add(length)
+        granted_at.saturating_add(offset)
     }
 }
 
 impl Snapshot {
     /// Returns the current time for the rules. The server has one clock for everything.
-    pub(super) fn moment(&self) -> Now {
+    pub(super) fn now_for_rules(&self) -> Now {
         Now {
             clock: self.now,
             day: self.now,
@@ -196,34 +196,34 @@ impl Snapshot {
     pub(super) fn rows(&self) -> Rows {
         let mut rows = Rows::new();
         for cell in &self.cells {
-            if let Name::Slot(slot) = cell.name {
+            if let CellName::Slot(slot) = cell.name {
                 let record: SlotRecord = serde_json::from_str(&cell.text).unwrap_or_default();
-                rows.insert(slot, record.row(self, slot, cell));
+                rows.insert(slot, record.into_row(self, slot, cell));
             }
         }
         rows
     }
 
     pub(super) fn holders(&self) -> Vec<Holder> {
-        rules::holders(&self.rows(), self.moment())
+        rules::holders(&self.rows(), self.now_for_rules())
     }
 
     /// Returns the cells of either the active waiters or the stale ones. A waiter is stale once it
     /// has not renewed its cell for [`WAITER_FORGOTTEN`].
     pub(super) fn waiter_cells(&self, active: bool) -> impl Iterator<Item = (&Owner, &Cell)> {
-        let is_active = |cell: &Cell| self.since(cell.renewed_at) < WAITER_FORGOTTEN;
+        let is_active = |cell: &Cell| self.elapsed_since(cell.renewed_at) < WAITER_FORGOTTEN;
         self.cells.iter().filter_map(move |cell| match &cell.name {
-            Name::Waiter(id) if is_active(cell) == active => Some((id, cell)),
+            CellName::Waiter(id) if is_active(cell) == active => Some((id, cell)),
             _ => None,
         })
     }
 
-    pub(super) fn since(&self, time: i64) -> Duration {
+    pub(super) fn elapsed_since(&self, time: i64) -> Duration {
         millis(self.now.saturating_sub(time))
     }
 
     /// Returns the cells of the active waiters in the order of their arrival.
-    pub(super) fn queue(&self) -> Vec<(&Owner, &Cell)> {
+    pub(super) fn queued_cells(&self) -> Vec<(&Owner, &Cell)> {
         let mut cells: Vec<_> = self.waiter_cells(true).collect();
         cells.sort_by_key(|(_, cell)| cell.mark);
         cells
@@ -232,28 +232,28 @@ impl Snapshot {
     /// Returns the active waiters in the order of their arrival.
     pub(super) fn waiters(&self) -> Vec<Waiter> {
         let mut waiters = Vec::new();
-        for (id, cell) in self.queue() {
-            let record = WaiterRecord::of(cell);
+        for (id, cell) in self.queued_cells() {
+            let record = WaiterRecord::from_cell(cell);
             waiters.push(Waiter {
                 id: id.clone(),
                 key: self.key.clone(),
                 host: record.host,
                 pid: record.pid,
                 user: record.user,
-                waiting: Duration::from_millis(record.waited) + self.since(cell.made_at),
+                waiting: Duration::from_millis(record.waited) + self.elapsed_since(cell.made_at),
             });
         }
         waiters
     }
 
     /// Returns the changes after which the key has exactly these rows.
-    pub(super) fn changes(&self, rows: &Rows) -> Vec<CellChange> {
+    pub(super) fn slot_changes(&self, rows: &Rows) -> Vec<CellChange> {
         let before = self.rows();
 
         let mut changes = Vec::new();
         for slot in before.keys() {
             if !rows.contains_key(slot) {
-                changes.push(self.to(Name::Slot(*slot), Mutation::Removed, None));
+                changes.push(self.cell_change(CellName::Slot(*slot), Mutation::Removed, None));
             }
         }
         for (slot, row) in rows {
@@ -267,18 +267,18 @@ impl Snapshot {
 
     /// Returns the change that writes `row` to a slot in place of `old`.
     fn slot_change(&self, slot: u16, old: Option<&Row>, row: &Row) -> CellChange {
-        let text = text(&SlotRecord::of(row));
+        let text = to_json(&SlotRecord::from_row(row));
         let is_same_grant = old.is_some_and(|old| old.grant == row.grant);
         let mutation = match (is_same_grant, row.phase) {
             (true, Phase::Held) => Mutation::Renewed(text),
             (true, _) => Mutation::Rewritten(text),
-            (false, Phase::Held) if row.grant.token == UNKNOWN => Mutation::Granted(text),
+            (false, Phase::Held) if row.grant.token == UNKNOWN_TOKEN => Mutation::Granted(text),
             // A lease that already has a token was granted before, and keeps its token and time.
             (false, Phase::Held) => Mutation::Restored(text, row.grant.token.0, row.granted_at),
             (false, _) => Mutation::New(text),
         };
 
-        let mut change = self.to(Name::Slot(slot), mutation, self.retention(row));
+        let mut change = self.cell_change(CellName::Slot(slot), mutation, self.retention(row));
         if matches!(row.phase, Phase::Held | Phase::Revoked) {
             change.lease = Some(millis(row.expires_at.saturating_sub(self.now)));
         }
@@ -296,54 +296,54 @@ impl Snapshot {
             .saturating_add(row.delay)
             .max(row.keep_until)
             .max(row.done_until);
-        Some(millis(end.saturating_sub(self.now)) + LEFTOVER)
+        Some(millis(end.saturating_sub(self.now)) + KEEP_AFTER_END)
     }
 
     /// Returns the change that adds a waiter to the queue, or keeps it there.
-    pub(super) fn enqueue(&self, waiter: &Waiter) -> CellChange {
-        let name = Name::Waiter(waiter.id.clone());
-        let known = self.cell(&name).map(WaiterRecord::of);
+    pub(super) fn waiter_upsert(&self, waiter: &Waiter) -> CellChange {
+        let name = CellName::Waiter(waiter.id.clone());
+        let known = self.cell(&name).map(WaiterRecord::from_cell);
         let waited = match &known {
             Some(record) => record.waited,
             None => to_millis(waiter.waiting),
         };
 
-        let text = text(&WaiterRecord {
+        let text = to_json(&WaiterRecord {
             host: waiter.host.clone(),
             pid: waiter.pid,
             user: waiter.user.clone(),
             waited,
             sleeps: Some(to_millis(2 * HEARTBEAT)),
         });
-        let to = match known {
+        let mutation = match known {
             Some(_) => Mutation::Renewed(text),
             None => Mutation::New(text),
         };
-        self.to(name, to, Some(WAITER_FORGOTTEN))
+        self.cell_change(name, mutation, Some(WAITER_FORGOTTEN))
     }
 
     /// Returns the changes that remove these waiters.
-    pub(super) fn without(&self, waiters: &[Owner]) -> Vec<CellChange> {
+    pub(super) fn waiter_removals(&self, waiters: &[Owner]) -> Vec<CellChange> {
         waiters
             .iter()
-            .map(|id| Name::Waiter(id.clone()))
+            .map(|id| CellName::Waiter(id.clone()))
             .filter(|name| self.cell(name).is_some())
-            .map(|name| self.to(name, Mutation::Removed, None))
+            .map(|name| self.cell_change(name, Mutation::Removed, None))
             .collect()
     }
 
     /// Returns the changes that remove the `overtaken` waiters, except those that have renewed their
     /// cells since, and so are alive. Left in the queue, a dead waiter would get the wake-ups that
     /// the next one needs, until its cell expires.
-    pub(super) fn without_dead(&self, overtaken: &[WaiterAhead]) -> Vec<CellChange> {
+    pub(super) fn dead_waiter_removals(&self, overtaken: &[WaiterAhead]) -> Vec<CellChange> {
         let mut changes = Vec::new();
         for waiter in overtaken {
-            let name = Name::Waiter(waiter.id.clone());
+            let name = CellName::Waiter(waiter.id.clone());
             if self
                 .cell(&name)
                 .is_some_and(|cell| cell.version == waiter.version)
             {
-                changes.push(self.to(name, Mutation::Removed, None));
+                changes.push(self.cell_change(name, Mutation::Removed, None));
             }
         }
         changes
@@ -351,18 +351,23 @@ impl Snapshot {
 
     /// Returns a change of the cell `name`, which applies only if the cell is still as in this
     /// snapshot. The server then keeps the cell for `retention`, or forever if that is `None`.
-    pub(super) fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> CellChange {
+    pub(super) fn cell_change(
+        &self,
+        name: CellName,
+        to: Mutation,
+        retention: Option<Duration>,
+    ) -> CellChange {
         CellChange {
             expected: self.cell(&name).map(|cell| cell.version),
             name,
             to,
-            keep,
+            keep: retention,
             lease: None,
         }
     }
 }
 
 /// Returns a record as JSON. Strings and integers cannot fail to serialize.
-fn text(record: &impl Serialize) -> String {
+fn to_json(record: &impl Serialize) -> String {
     serde_json::to_string(record).unwrap_or_default()
 }

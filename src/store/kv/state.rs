@@ -1,6 +1,6 @@
 //! The cells with a key's schedule, service and marks, and how to copy them from server to server.
 
-use super::contract::{CellChange, Mutation, Name, Snapshot};
+use super::contract::{CellChange, CellName, Mutation, Snapshot};
 use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, SERVICE_SLOT, schedule_slots};
 use crate::records::{JobRecords, Mark, MarkKind};
 use crate::schedule::ScheduleState;
@@ -30,7 +30,7 @@ impl RecordKind {
     /// server that has lost its data may have a lower `--order` number, or a schedule without runs.
     fn progress(self, snapshot: &Snapshot) -> Option<u64> {
         if let Self::Schedule = self {
-            return Some(job_records(snapshot)?.last_ended().0);
+            return Some(job_records(snapshot)?.last_ended_token().0);
         }
 
         let slot = *self.slots().first()?;
@@ -40,7 +40,7 @@ impl RecordKind {
             return Some(0);
         }
 
-        let mark = Mark::read(row, snapshot.moment())?;
+        let mark = Mark::read(row, snapshot.now_for_rules())?;
         Some(match mark.kind {
             MarkKind::Done => 0,
             MarkKind::Started(number) => number,
@@ -59,11 +59,11 @@ impl RecordKind {
             .rows()
             .into_values()
             .find(|row| row.phase == Phase::Done && row.grant.token.0 == token)?;
-        Some(row.holder(snapshot.moment())?.grant.slot)
+        Some(row.holder(snapshot.now_for_rules())?.grant.slot)
     }
 
     /// Returns a value that is highest for the server to copy from.
-    pub(super) fn rank(self, snapshot: &Snapshot) -> impl Ord + use<> {
+    pub(super) fn source_rank(self, snapshot: &Snapshot) -> impl Ord + use<> {
         (
             self.progress(snapshot),
             self.success_slot(snapshot).is_some(),
@@ -82,7 +82,7 @@ impl RecordKind {
 
     /// Returns the changes that give a server the state of `source`, if that is later than its own.
     /// The cells keep their times, from which the last success is read.
-    pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<CellChange> {
+    pub(super) fn changes_to_copy(self, source: &Snapshot, target: &Snapshot) -> Vec<CellChange> {
         // If both records are equally new, a missing success was removed on purpose, as by
         // `force-release`.
         if !self.supersedes(source, target) {
@@ -91,16 +91,16 @@ impl RecordKind {
 
         let mut slots = self.slots();
         if let Some(slot) = self.success_slot(source)
-            && target.cell(&Name::Slot(slot)).is_none()
+            && target.cell(&CellName::Slot(slot)).is_none()
         {
             slots.push(slot);
         }
 
         let mut changes = Vec::new();
         for slot in slots {
-            if let Some(cell) = source.cell(&Name::Slot(slot)) {
+            if let Some(cell) = source.cell(&CellName::Slot(slot)) {
                 let restored = Mutation::Restored(cell.text.clone(), cell.mark, cell.made_at);
-                changes.push(target.to(cell.name.clone(), restored, None));
+                changes.push(target.cell_change(cell.name.clone(), restored, None));
             }
         }
         changes
@@ -108,6 +108,6 @@ impl RecordKind {
 }
 
 fn job_records(snapshot: &Snapshot) -> Option<JobRecords> {
-    let state = ScheduleState::of(&snapshot.rows(), snapshot.moment())?;
+    let state = ScheduleState::from_rows(&snapshot.rows(), snapshot.now_for_rules())?;
     Some(state.job.records)
 }

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
-use super::record::UNKNOWN;
+use super::contract::{
+    CellChange, CellName, ChangeOutcome, Freshness, KvBackend, Mutation, Snapshot,
+};
+use super::record::UNKNOWN_TOKEN;
 use super::state::RecordKind;
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -18,14 +20,14 @@ use crate::store::parts::{Admin, Backend, History, Link, Locks, Records};
 use crate::store::queue::{Queue, WaiterAhead};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Released,
-    Renewed, Result, Revive, RunContext, SWEEP, StoreError, Swept,
+    Renewed, Result, Revive, RunContext, SWEEP_BATCH_SIZE, StoreError, Swept,
 };
 use crate::system::clock::{self, Tick};
 
 /// The page size for listing keys.
-const KEYS: u32 = 500;
+const KEYS_PER_PAGE: u32 = 500;
 /// How often a change is retried because other clients have changed the key.
-const ATTEMPTS: u32 = 20;
+const MAX_ATTEMPTS: u32 = 20;
 
 /// A store on a key-value server.
 #[derive(Debug)]
@@ -53,19 +55,19 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Begins an operation. All of its round trips share the time limit of one call.
-    pub(super) fn begin(&mut self) -> &mut Self {
+    pub(super) fn begin_operation(&mut self) -> &mut Self {
         if let Some(dialer) = self.cells.dialer_mut() {
-            dialer.begin(self.own.is_some());
+            dialer.begin_operation(self.own.is_some());
         }
 
         // This operation may need the cells that the last one has left out.
         self.last
             .take_if(|(snapshot, _)| !snapshot.only_slots.is_empty());
-        self.demote(Basis::Remembered);
+        self.demote_cache(Freshness::Remembered);
         self
     }
 
-    pub(super) fn demote(&mut self, basis: Basis) {
+    pub(super) fn demote_cache(&mut self, basis: Freshness) {
         if let Some((snapshot, _)) = &mut self.last {
             snapshot.basis = snapshot.basis.min(basis);
         }
@@ -73,12 +75,12 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Returns the cached snapshot of a key, or an empty one. The snapshot's time is advanced by its age,
     /// but is never ahead of the server's clock.
-    pub(super) fn remembered(&self, key: &Key) -> Snapshot {
+    pub(super) fn cached_snapshot(&self, key: &Key) -> Snapshot {
         let (mut snapshot, at) = match &self.last {
             Some((snapshot, at)) if snapshot.key == *key => (snapshot.clone(), *at),
             _ => return Snapshot::unused(key),
         };
-        if snapshot.basis != Basis::Current {
+        if snapshot.basis != Freshness::Current {
             let passed = to_millis(clock::now() - at);
             snapshot.now = snapshot.now.saturating_add_unsigned(passed);
         }
@@ -91,7 +93,7 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Reads the cells in some slots of a key, or all cells if `slots` is empty.
     fn read_slots(&mut self, key: &Key, slots: &[u16]) -> Result<Snapshot> {
-        self.demote(Basis::Guess);
+        self.demote_cache(Freshness::Guess);
         let wanted = Snapshot {
             only_slots: slots.to_vec(),
             ..Snapshot::unused(key)
@@ -114,15 +116,15 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Applies the changes that `decide` returns, and calls `decide` again if the cached snapshot
     /// was stale. Returns the last answer of `decide`, and the key's new snapshot.
-    pub(super) fn decide<T>(
+    pub(super) fn decide_and_apply<T>(
         &mut self,
         key: &Key,
         decide: impl Fn(&Snapshot) -> (T, Vec<CellChange>),
     ) -> Result<(T, Snapshot)> {
-        for _ in 0..ATTEMPTS {
-            let snapshot = self.remembered(key);
+        for _ in 0..MAX_ATTEMPTS {
+            let snapshot = self.cached_snapshot(key);
             let (answer, changes) = decide(&snapshot);
-            if changes.is_empty() && snapshot.basis == Basis::Current {
+            if changes.is_empty() && snapshot.basis == Freshness::Current {
                 return Ok((answer, snapshot));
             }
 
@@ -140,7 +142,7 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Sends changes to the server, and notes whether they need a confirmation.
-    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
         let answer = self.cells.change(snapshot, changes);
         let is_done = matches!(answer, Ok((true, _)));
         let may_be_done = is_done || answer.as_ref().is_err_and(StoreError::outcome_unknown);
@@ -151,7 +153,7 @@ impl<C: KvBackend> KvStore<C> {
         } else if may_be_done {
             self.is_unconfirmed |= changes
                 .iter()
-                .any(|change| self.is_relied_on(&snapshot.key, change));
+                .any(|change| self.must_survive_failover(&snapshot.key, change));
         }
 
         let (is_done, mut after) = answer?;
@@ -161,8 +163,8 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Returns whether it matters to a later start if a failover loses this change. It does not for
     /// a waiter's place, nor for the removal of this store's own lease, which expires anyway.
-    fn is_relied_on(&self, key: &Key, change: &CellChange) -> bool {
-        let Name::Slot(slot) = change.name else {
+    fn must_survive_failover(&self, key: &Key, change: &CellChange) -> bool {
+        let CellName::Slot(slot) = change.name else {
             return false;
         };
         let is_own_slot = self
@@ -175,10 +177,10 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Applies a rule to the slots of a key.
     fn apply<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
-        let (answer, _) = self.decide(key, |snapshot| {
+        let (answer, _) = self.decide_and_apply(key, |snapshot| {
             let mut rows = snapshot.rows();
-            let answer = rule(&mut rows, snapshot.moment());
-            (answer, snapshot.changes(&rows))
+            let answer = rule(&mut rows, snapshot.now_for_rules());
+            (answer, snapshot.slot_changes(&rows))
         })?;
         Ok(answer)
     }
@@ -195,21 +197,24 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Copies a lease that other servers have extended to this server, unless the slot is taken here.
     /// This shares the time limit of the renewal that found the lease missing.
-    pub(super) fn adopt(&mut self, row: &Row) -> Result<()> {
+    pub(super) fn adopt_lease(&mut self, row: &Row) -> Result<()> {
         let slot = row.grant.slot;
-        let ((), snapshot) = self.decide(&row.grant.key, |snapshot| {
+        let ((), snapshot) = self.decide_and_apply(&row.grant.key, |snapshot| {
             let mut rows = snapshot.rows();
-            let now = snapshot.moment();
-            if rows.get(&slot).is_none_or(|old| is_over(old, now)) {
+            let now = snapshot.now_for_rules();
+            if rows
+                .get(&slot)
+                .is_none_or(|old| is_obsolete_or_expired(old, now))
+            {
                 let mut new = row.clone();
                 new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
                 // A closed server lets a lost lease be restored with its token.
                 if snapshot.closed.is_zero() {
-                    new.grant.token = UNKNOWN;
+                    new.grant.token = UNKNOWN_TOKEN;
                 }
                 rows.insert(slot, new);
             }
-            ((), snapshot.changes(&rows))
+            ((), snapshot.slot_changes(&rows))
         })?;
 
         if let Some(adopted) = snapshot.rows().remove(&slot)
@@ -222,10 +227,10 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Copies a key's records from other servers, where they are newer than this server's.
     pub(super) fn catch_up(&mut self, key: &Key, sources: &[(RecordKind, Snapshot)]) -> Result<()> {
-        self.begin().decide(key, |snapshot| {
+        self.begin_operation().decide_and_apply(key, |snapshot| {
             let changes = sources
                 .iter()
-                .flat_map(|(record, source)| record.copy(source, snapshot))
+                .flat_map(|(record, source)| record.changes_to_copy(source, snapshot))
                 .collect();
             ((), changes)
         })?;
@@ -238,7 +243,7 @@ impl<C: KvBackend> KvStore<C> {
         key: &Key,
         wanted: impl Fn(&Owner) -> bool,
     ) -> Result<Vec<Owner>> {
-        self.begin().read(key)?;
+        self.begin_operation().read(key)?;
         self.apply(key, |rows, _| {
             let mut removed = Vec::new();
             for slot in retired_slots() {
@@ -252,35 +257,35 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Removes the rows and waiters of `owners`, and the `overtaken` waiters that are still silent.
-    pub(super) fn forget_with(
+    pub(super) fn forget_owners_and_dead(
         &mut self,
         key: &Key,
         owners: &[Owner],
         overtaken: &[WaiterAhead],
     ) -> Result<()> {
-        self.begin();
+        self.begin_operation();
         // The cached snapshot may lack the row of an attempt whose outcome is unknown. It is enough
         // for a waiter that has just got its lease.
-        let are_all_known =
-            self.own.is_some() && self.remembered(key).without(owners).len() == owners.len();
+        let are_all_known = self.own.is_some()
+            && self.cached_snapshot(key).waiter_removals(owners).len() == owners.len();
         if !are_all_known {
             self.read(key)?;
         }
 
-        self.decide(key, |snapshot| {
+        self.decide_and_apply(key, |snapshot| {
             let mut rows = snapshot.rows();
             rules::forget(&mut rows, owners);
-            let mut changes = snapshot.changes(&rows);
-            changes.extend(snapshot.without(owners));
-            changes.extend(snapshot.without_dead(overtaken));
+            let mut changes = snapshot.slot_changes(&rows);
+            changes.extend(snapshot.waiter_removals(owners));
+            changes.extend(snapshot.dead_waiter_removals(overtaken));
             ((), changes)
         })?;
         Ok(())
     }
 
     /// Reads one key, or all.
-    pub(super) fn all(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
-        self.begin();
+    pub(super) fn read_snapshots(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
+        self.begin_operation();
         if let Some(key) = key {
             return Ok(vec![self.read(key)?]);
         }
@@ -288,13 +293,13 @@ impl<C: KvBackend> KvStore<C> {
         let mut all: Vec<Snapshot> = Vec::new();
         loop {
             let last = all.last().map(|snapshot| &snapshot.key);
-            let more = self.cells.list(last, KEYS)?;
+            let more = self.cells.list(last, KEYS_PER_PAGE)?;
             if more.first().is_some_and(|next| Some(&next.key) <= last) {
                 let text = "the server keeps listing the same keys";
                 return Err(StoreError::Unavailable(text.to_owned()));
             }
 
-            let is_last = more.len() < KEYS as usize;
+            let is_last = more.len() < KEYS_PER_PAGE as usize;
             all.extend(more);
             if is_last {
                 return Ok(all);
@@ -309,13 +314,13 @@ fn refuse_while_closed(snapshot: &Snapshot, request: &Request) -> (Acquired, Vec
     let mut rows = snapshot.rows();
     rules::forget(&mut rows, &request.former);
 
-    let mut holders = rules::holders(&rows, snapshot.moment());
-    holders.extend(settling(snapshot));
-    (Acquired::Busy(holders), snapshot.changes(&rows))
+    let mut holders = rules::holders(&rows, snapshot.now_for_rules());
+    holders.extend(settling_holder(snapshot));
+    (Acquired::Busy(holders), snapshot.slot_changes(&rows))
 }
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
-pub(super) fn settling(snapshot: &Snapshot) -> Option<Holder> {
+pub(super) fn settling_holder(snapshot: &Snapshot) -> Option<Holder> {
     let why = "the server has just started or may have lost data, so any leases it has forgotten \
                must expire first";
     let claimant = Claimant {
@@ -325,12 +330,12 @@ pub(super) fn settling(snapshot: &Snapshot) -> Option<Holder> {
         ..Claimant::default()
     };
 
-    let now = snapshot.moment();
+    let now = snapshot.now_for_rules();
     let mut row = Row::block(
         &snapshot.key,
         Some(snapshot.closed),
         &claimant,
-        UNKNOWN,
+        UNKNOWN_TOKEN,
         now,
     );
     row.acquired_at = None;
@@ -338,7 +343,7 @@ pub(super) fn settling(snapshot: &Snapshot) -> Option<Holder> {
 }
 
 /// Returns whether a row is obsolete, or an expired lease.
-fn is_over(row: &Row, now: Now) -> bool {
+fn is_obsolete_or_expired(row: &Row, now: Now) -> bool {
     !is_state_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
 }
 
@@ -352,7 +357,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.own = None;
         self.queue.terms = request.terms;
-        self.begin();
+        self.begin_operation();
 
         // The cached snapshot may lack waiters, and rows left by earlier attempts.
         if request.yields || !request.former.is_empty() {
@@ -362,15 +367,16 @@ impl<C: KvBackend> Locks for KvStore<C> {
             }
         }
 
-        let (answer, snapshot) = self.decide(&request.key, |snapshot| {
+        let (answer, snapshot) = self.decide_and_apply(&request.key, |snapshot| {
             let mut rows = snapshot.rows();
-            let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, snapshot.moment());
+            let (answer, _) =
+                rules::acquire(&mut rows, request, UNKNOWN_TOKEN, snapshot.now_for_rules());
             if !snapshot.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
                 return refuse_while_closed(snapshot, request);
             }
 
-            let mut changes = snapshot.changes(&rows);
-            changes.extend(snapshot.without(&request.former));
+            let mut changes = snapshot.slot_changes(&rows);
+            changes.extend(snapshot.waiter_removals(&request.former));
             (answer, changes)
         })?;
         if !matches!(answer, Acquired::Granted(_) | Acquired::Contested(..)) {
@@ -386,7 +392,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             let text = "the server's response does not include the lease it granted";
             return Err(StoreError::Unavailable(text.to_owned()));
         };
-        Ok(Acquired::granted(
+        Ok(Acquired::from_grant(
             grant.clone(),
             request,
             snapshot.holders(),
@@ -394,14 +400,14 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        self.begin();
+        self.begin_operation();
         let own = self.own.clone().filter(|row| row.grant == *grant);
         // Only an expired lease depends on the exact time.
         if revive == Revive::Refused {
             self.read(&grant.key)?;
         }
 
-        let (answer, snapshot) = self.decide(&grant.key, |snapshot| {
+        let (answer, snapshot) = self.decide_and_apply(&grant.key, |snapshot| {
             let mut rows = snapshot.rows();
             // Restore the lease if the server has lost it and has granted nothing since. The slot may
             // show the previous lease again, if the server has lost that lease's release too.
@@ -413,8 +419,8 @@ impl<C: KvBackend> Locks for KvStore<C> {
                 rows.insert(grant.slot, own.clone());
             }
 
-            let answer = rules::renew(&mut rows, grant, ttl, revive, snapshot.moment());
-            (answer, snapshot.changes(&rows))
+            let answer = rules::renew(&mut rows, grant, ttl, revive, snapshot.now_for_rules());
+            (answer, snapshot.slot_changes(&rows))
         })?;
 
         if answer == Renewed::Extended {
@@ -424,28 +430,35 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let (released, _) = self.begin().decide(&grant.key, |snapshot| {
-            let mut rows = snapshot.rows();
-            let released = schedule::release(&mut rows, grant, end, entry, snapshot.moment());
-            (released, snapshot.changes(&rows))
-        })?;
+        let (released, _) = self
+            .begin_operation()
+            .decide_and_apply(&grant.key, |snapshot| {
+                let mut rows = snapshot.rows();
+                let released =
+                    schedule::release(&mut rows, grant, end, entry, snapshot.now_for_rules());
+                (released, snapshot.slot_changes(&rows))
+            })?;
 
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
     }
 
     fn revoke(&mut self, grant: &Grant, by: &Revocation) -> Result<bool> {
-        self.begin().read(&grant.key)?;
+        self.begin_operation().read(&grant.key)?;
         self.apply(&grant.key, |rows, now| rules::revoke(rows, grant, by, now))
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         let overtaken = self.queue.forget(owners);
-        self.forget_with(key, owners, &overtaken)
+        self.forget_owners_and_dead(key, owners, &overtaken)
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        Ok(self.all(key)?.iter().flat_map(Snapshot::holders).collect())
+        Ok(self
+            .read_snapshots(key)?
+            .iter()
+            .flat_map(Snapshot::holders)
+            .collect())
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
@@ -459,7 +472,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        self.begin();
+        self.begin_operation();
 
         // The previous page may have ended in the middle of a key's slots.
         let after_key = after.map(|(key, _)| key);
@@ -491,34 +504,34 @@ impl<C: KvBackend> Locks for KvStore<C> {
         Ok(Page { rows, next })
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
-        self.begin().apply(key, |rows, now| {
-            rules::block(rows, key, length, by, UNKNOWN, now)
+    fn block(&mut self, key: &Key, duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.begin_operation().apply(key, |rows, now| {
+            rules::block(rows, key, duration, by, UNKNOWN_TOKEN, now)
         })
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.begin().read(key)?;
+        self.begin_operation().read(key)?;
         self.apply(key, rules::unblock)
     }
 }
 
 impl<C: KvBackend> Records for KvStore<C> {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
-        let snapshots = self.all(key)?;
+        let snapshots = self.read_snapshots(key)?;
         let rows = snapshots.iter().flat_map(|snapshot| {
             let rows = snapshot.rows().into_values();
-            rows.map(|row| (row, snapshot.moment()))
+            rows.map(|row| (row, snapshot.now_for_rules()))
         });
-        Ok(Declarations::among(rows))
+        Ok(Declarations::from_rows(rows))
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
-        let snapshot = self.begin().read(key)?;
+        let snapshot = self.begin_operation().read(key)?;
         let marks = snapshot
             .rows()
             .into_values()
-            .filter_map(|row| Mark::read(row, snapshot.moment()))
+            .filter_map(|row| Mark::read(row, snapshot.now_for_rules()))
             .collect();
         Ok(marks)
     }
@@ -530,9 +543,9 @@ impl<C: KvBackend> Records for KvStore<C> {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         match amendment {
-            Amendment::Decision => self.begin().read_with_time(key, &[])?,
-            Amendment::OfSlots(slots) => self.begin().read_with_time(key, slots)?,
-            Amendment::EndOfRun => self.begin().read(key).map(drop)?,
+            Amendment::Decision => self.begin_operation().read_with_time(key, &[])?,
+            Amendment::OfSlots(slots) => self.begin_operation().read_with_time(key, slots)?,
+            Amendment::EndOfRun => self.begin_operation().read(key).map(drop)?,
         }
         Ok(vec![self.apply(key, rule)?])
     }
@@ -549,7 +562,7 @@ impl<C: KvBackend> Records for KvStore<C> {
 
     fn await_replicas(&mut self) -> Result<()> {
         if self.is_unconfirmed {
-            self.begin().cells.await_replicas()?;
+            self.begin_operation().cells.await_replicas()?;
             self.is_unconfirmed = false;
         }
         Ok(())
@@ -567,10 +580,10 @@ fn plan_sweep(snapshot: &Snapshot, stale_waiters: &[Owner]) -> (Rows, Vec<CellCh
     let (over, kept) = snapshot
         .rows()
         .into_iter()
-        .partition(|(_, row)| is_over(row, snapshot.moment()));
+        .partition(|(_, row)| is_obsolete_or_expired(row, snapshot.now_for_rules()));
 
-    let mut changes = snapshot.changes(&kept);
-    changes.extend(snapshot.without(stale_waiters));
+    let mut changes = snapshot.slot_changes(&kept);
+    changes.extend(snapshot.waiter_removals(stale_waiters));
     (over, changes)
 }
 
@@ -578,7 +591,7 @@ impl<C: KvBackend> Admin for KvStore<C> {
     /// A server may also delete obsolete cells by itself.
     fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
         let mut swept = Swept::default();
-        for snapshot in self.all(None)? {
+        for snapshot in self.read_snapshots(None)? {
             let stale_waiters: Vec<Owner> = snapshot
                 .waiter_cells(false)
                 .map(|(id, _)| id.clone())
@@ -587,17 +600,17 @@ impl<C: KvBackend> Admin for KvStore<C> {
             if changes.is_empty() {
                 continue;
             }
-            if swept.expired.len() + swept.closed as usize >= SWEEP as usize {
+            if swept.expired.len() + swept.closed as usize >= SWEEP_BATCH_SIZE as usize {
                 swept.more = true;
                 break;
             }
 
             self.last = Some((snapshot.clone(), clock::now()));
-            self.demote(Basis::Guess);
+            self.demote_cache(Freshness::Guess);
             let (removed, _) =
-                self.decide(&snapshot.key, |latest| plan_sweep(latest, &stale_waiters))?;
+                self.decide_and_apply(&snapshot.key, |latest| plan_sweep(latest, &stale_waiters))?;
 
-            let expired = rules::holders(&removed, snapshot.moment());
+            let expired = rules::holders(&removed, snapshot.now_for_rules());
             swept.closed += (removed.len() - expired.len()) as u64;
             swept.waiters += stale_waiters.len() as u64;
             swept.expired.extend(expired);
@@ -614,15 +627,15 @@ impl<C: KvBackend> Admin for KvStore<C> {
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
-        self.begin().cells.examine()
+        self.begin_operation().cells.examine()
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        self.begin().cells.time()
+        self.begin_operation().cells.time()
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        self.begin().cells.cluster_id()
+        self.begin_operation().cells.cluster_id()
     }
 
     fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {

@@ -84,7 +84,7 @@ impl SentPacket {
     /// Returns whether a session with this number works on this packet, given its current
     /// statement. Several servers may share one address, so the number alone may belong to
     /// another client.
-    fn is_at(&self, statement: Option<&str>) -> bool {
+    fn matches_statement(&self, statement: Option<&str>) -> bool {
         match statement {
             Some(statement) => self.text.contains(statement),
             // The packet may still be on its way.
@@ -118,7 +118,7 @@ impl ClientCanceller {
     fn kill(&self) -> Option<()> {
         let first = self.activity.packet().clone()?;
         let dial = Dial {
-            server: &self.database.server.as_last_accepted(),
+            server: &self.database.server.with_accepted_credentials(),
             peer: first.peer.clone(),
             host: 0,
             deadline: clock::now() + self.limit,
@@ -150,7 +150,7 @@ impl ClientCanceller {
             }
 
             let current_statement = row.at(7);
-            query = if packet.is_at(current_statement) {
+            query = if packet.matches_statement(current_statement) {
                 has_killed = true;
                 session::kill(packet.number)
             } else {
@@ -169,11 +169,11 @@ mod tests {
     fn connection_id_alone_does_not_identify_a_session() {
         let peer = Peer::Socket("/s".to_owned());
         let packet = SentPacket::new(peer, 7, "SET a=1;\nSELECT 'ours'");
-        assert!(packet.is_at(None), "the packet is on its way");
-        assert!(packet.is_at(Some("SELECT 'ours'")));
-        assert!(!packet.is_at(Some("SELECT 'theirs'")));
+        assert!(packet.matches_statement(None), "the packet is on its way");
+        assert!(packet.matches_statement(Some("SELECT 'ours'")));
+        assert!(!packet.matches_statement(Some("SELECT 'theirs'")));
         packet.set_answered();
-        assert!(!packet.is_at(None), "another session is idle");
-        assert!(packet.is_at(Some("SELECT 'ours'")));
+        assert!(!packet.matches_statement(None), "another session is idle");
+        assert!(packet.matches_statement(Some("SELECT 'ours'")));
     }
 }

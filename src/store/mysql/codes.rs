@@ -4,7 +4,7 @@ use crate::store::phrases;
 
 /// The class of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Meaning {
+pub(super) enum ErrorClass {
     /// Not executed, but a retry may succeed soon.
     Again,
     /// Not executed because something blocks the statement, but a retry may succeed soon. The
@@ -19,8 +19,8 @@ pub(super) enum Meaning {
     Schema,
 }
 
-impl Meaning {
-    fn with(self, advice: &str) -> (Self, &str) {
+impl ErrorClass {
+    fn with_advice(self, advice: &str) -> (Self, &str) {
         (self, advice)
     }
 }
@@ -32,12 +32,12 @@ pub(super) fn means_full_disk(code: u16) -> bool {
 
 /// Returns an error's meaning, and advice. The codes are those of the MySQL and MariaDB error
 /// references.
-pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
-    use Meaning::{Again, Denied, Held, ReadOnly, Schema, Unknown};
-    let again = Again.with("try again");
-    let read_only = ReadOnly.with("list the primary in the URL");
-    let denied = Denied.with("ask its administrator");
-    let schema = Schema.with("compare with 'dblock init --print-sql'");
+pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
+    use ErrorClass::{Again, Denied, Held, ReadOnly, Schema, Unknown};
+    let again = Again.with_advice("try again");
+    let read_only = ReadOnly.with_advice("list the primary in the URL");
+    let denied = Denied.with_advice("ask its administrator");
+    let schema = Schema.with_advice("compare with 'dblock init --print-sql'");
     match code {
         1020 | 3101 => again, // a conflict under snapshot isolation, or at the commit
         1213 | 3058 | 3572 => again, // deadlocks, NOWAIT
@@ -48,13 +48,13 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         // A server that refuses user-level locks is healthy, and waiters do without them:
         // ER_UNKNOWN_ERROR (Percona), ER_NOT_SUPPORTED_YET, ER_SP_DOES_NOT_EXIST.
         1105 | 1235 | 1305 if message.contains("_LOCK") => again,
-        1040 => Again.with("raise max_connections, or find out which clients are using them"),
-        1203 | 1226 => Again.with("raise the account's limits with ALTER USER"),
-        1205 => Held.with(
+        1040 => Again.with_advice("raise max_connections, or find out which clients are using them"),
+        1203 | 1226 => Again.with_advice("raise the account's limits with ALTER USER"),
+        1205 => Held.with_advice(
             "something is locking dblock's tables, such as a backup, perhaps the job itself: run \
              'dblock doctor'",
         ),
-        1123 if message.contains("group_replication") => Held.with(
+        1123 if message.contains("group_replication") => Held.with_advice(
             "this member of a replication group is not online: list all members in the URL; to go \
              on without a group that was stopped on purpose, run UNINSTALL PLUGIN group_replication",
         ),
@@ -68,47 +68,47 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         1290 if message.contains("read-only") || message.contains("read_only") => read_only,
 
         1290 | 1231 => denied, // another option; a check in the session's settings
-        1045 => Denied.with(phrases::SET_PASSWORD_OR_FILE),
+        1045 => Denied.with_advice(phrases::SET_PASSWORD_OR_FILE),
         1044 | 1142 | 1143 | 1227 | 1370 => {
-            Denied.with("check the URL, or have an administrator apply 'dblock init --print-sql'")
+            Denied.with_advice("check the URL, or have an administrator apply 'dblock init --print-sql'")
         }
         1046 | 1049 | 1059 | 1102 => {
-            Denied.with("check the name of the database in the URL, or create it")
+            Denied.with_advice("check the name of the database in the URL, or create it")
         }
         1071 | 1709 => {
-            Denied.with("the keys need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k or more")
+            Denied.with_advice("the keys need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k or more")
         }
-        1129 => Denied.with("unblock this host with 'mysqladmin flush-hosts'"),
-        1130 => Denied.with("create an account that may log in from this host"),
-        1251 => Denied.with("give the account another authentication plugin"),
+        1129 => Denied.with_advice("unblock this host with 'mysqladmin flush-hosts'"),
+        1130 => Denied.with_advice("create an account that may log in from this host"),
+        1251 => Denied.with_advice("give the account another authentication plugin"),
         // To hide that an account does not exist, MySQL 8.4 may name a plugin that it has not loaded.
-        1524 => Denied.with("check the user's name, and if it is right, give the account another authentication plugin"),
-        1665 => Denied.with("set binlog_format to ROW or MIXED"),
+        1524 => Denied.with_advice("check the user's name, and if it is right, give the account another authentication plugin"),
+        1665 => Denied.with_advice("set binlog_format to ROW or MIXED"),
         1698 => Denied
-            .with(phrases::USE_PASSWORD_OR_SWITCH_USER),
-        1820 | 1862 => Denied.with("set a new password with ALTER USER"),
-        3118 | 4151 => Denied.with(phrases::CHECK_URL_OR_UNLOCK),
+            .with_advice(phrases::USE_PASSWORD_OR_SWITCH_USER),
+        1820 | 1862 => Denied.with_advice("set a new password with ALTER USER"),
+        3118 | 4151 => Denied.with_advice(phrases::CHECK_URL_OR_UNLOCK),
         // The server has locked the account by itself, after too many failed logins.
-        3955 => Denied.with("correct the password, and unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
-        3159 => Denied.with("set ssl-mode=required"),
-        4150 => Denied.with("correct the password, and unblock the account with FLUSH PRIVILEGES"),
-        4501 => Denied.with("use MySQL Router's read-write port, which is 6446 by default"),
+        3955 => Denied.with_advice("correct the password, and unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
+        3159 => Denied.with_advice("set ssl-mode=required"),
+        4150 => Denied.with_advice("correct the password, and unblock the account with FLUSH PRIVILEGES"),
+        4501 => Denied.with_advice("use MySQL Router's read-write port, which is 6446 by default"),
 
-        1146 => Schema.with(phrases::CREATE_WITH_INIT),
-        1054 => Schema.with(phrases::RUN_INIT),
-        1064 => Schema.with("dblock needs MySQL 5.7, MariaDB 10.5 or newer"),
+        1146 => Schema.with_advice(phrases::CREATE_WITH_INIT),
+        1054 => Schema.with_advice(phrases::RUN_INIT),
+        1064 => Schema.with_advice("dblock needs MySQL 5.7, MariaDB 10.5 or newer"),
         1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column
         // Somebody has added a unique key, a foreign key or a CHECK.
         1062 | 1451 | 1452 | 3819 | 4025 => schema,
         1288 | 1345 | 1471 => schema, // a view in place of the table
         3098 => schema,               // the table does not suit Group Replication
 
-        _ if means_full_disk(code) => Unknown.with("free some space on the server's disk"),
-        1047 => Unknown.with("the node is not in sync with its cluster: list all nodes in the URL"),
-        1053 => Unknown.with("try again when it is back"),
+        _ if means_full_disk(code) => Unknown.with_advice("free some space on the server's disk"),
+        1047 => Unknown.with_advice("the node is not in sync with its cluster: list all nodes in the URL"),
+        1053 => Unknown.with_advice("try again when it is back"),
         // Such as a killed statement (1317, 1927, 1969, 3024), a failed commit (1180), and a
         // proxy's own errors (9001).
-        _ => Unknown.with("see its error log"),
+        _ => Unknown.with_advice("see its error log"),
     }
 }
 
@@ -116,7 +116,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
 mod tests {
     use super::*;
 
-    fn meaning(code: u16, message: &str) -> Meaning {
+    fn meaning(code: u16, message: &str) -> ErrorClass {
         look_up(code, message).0
     }
 
@@ -125,10 +125,10 @@ mod tests {
         for code in [
             1021, 1030, 1047, 1053, 1114, 1180, 1317, 1927, 1969, 3024, 9001,
         ] {
-            assert_eq!(meaning(code, ""), Meaning::Unknown, "{code}");
+            assert_eq!(meaning(code, ""), ErrorClass::Unknown, "{code}");
         }
         for code in [2006, 2013, 4031, 1158, 1159, 1160, 1161, 65535] {
-            assert_eq!(meaning(code, ""), Meaning::Unknown, "{code}");
+            assert_eq!(meaning(code, ""), ErrorClass::Unknown, "{code}");
         }
     }
 
@@ -137,32 +137,32 @@ mod tests {
         for code in [
             1020, 1040, 1060, 1193, 1203, 1213, 1226, 1467, 3058, 3101, 3572,
         ] {
-            assert_eq!(meaning(code, ""), Meaning::Again, "{code}");
+            assert_eq!(meaning(code, ""), ErrorClass::Again, "{code}");
         }
-        assert_eq!(meaning(1205, ""), Meaning::Held);
+        assert_eq!(meaning(1205, ""), ErrorClass::Held);
         for code in [1036, 1792, 1836] {
-            assert_eq!(meaning(code, ""), Meaning::ReadOnly, "{code}");
+            assert_eq!(meaning(code, ""), ErrorClass::ReadOnly, "{code}");
         }
         for code in [
             1044, 1045, 1049, 1059, 1102, 1129, 1130, 1142, 1143, 1227, 1251, 1370, 1524, 1665,
             1698, 1820, 1862, 3118, 3159, 3955, 4150, 4151, 4501,
         ] {
-            assert_eq!(meaning(code, ""), Meaning::Denied, "{code}");
+            assert_eq!(meaning(code, ""), ErrorClass::Denied, "{code}");
         }
         for code in [
             1048, 1054, 1062, 1064, 1146, 1264, 1265, 1288, 1292, 1364, 1366, 1406, 1451, 1452,
             1471, 3098, 3819, 4025,
         ] {
-            assert_eq!(meaning(code, ""), Meaning::Schema, "{code}");
+            assert_eq!(meaning(code, ""), ErrorClass::Schema, "{code}");
         }
     }
 
     #[test]
     fn a_table_that_cannot_be_locked_is_read_only_only_by_its_errno() {
         let read_only = "Can't lock file (errno: 165 - Table is read only)";
-        assert_eq!(meaning(1015, read_only), Meaning::ReadOnly);
+        assert_eq!(meaning(1015, read_only), ErrorClass::ReadOnly);
         let other = "Can't lock file (errno: 11 - Resource temporarily unavailable)";
-        assert_eq!(meaning(1015, other), Meaning::Unknown);
+        assert_eq!(meaning(1015, other), ErrorClass::Unknown);
     }
 
     #[test]
@@ -171,10 +171,10 @@ mod tests {
             let text = format!("The server is running with the --{option} option so it cannot");
             meaning(1290, &text)
         };
-        assert_eq!(said("read-only"), Meaning::ReadOnly);
-        assert_eq!(said("super-read-only"), Meaning::ReadOnly);
-        assert_eq!(said("innodb_read_only"), Meaning::ReadOnly);
-        assert_eq!(said("secure-timestamp"), Meaning::Denied);
-        assert_eq!(said("skip-grant-tables"), Meaning::Denied);
+        assert_eq!(said("read-only"), ErrorClass::ReadOnly);
+        assert_eq!(said("super-read-only"), ErrorClass::ReadOnly);
+        assert_eq!(said("innodb_read_only"), ErrorClass::ReadOnly);
+        assert_eq!(said("secure-timestamp"), ErrorClass::Denied);
+        assert_eq!(said("skip-grant-tables"), ErrorClass::Denied);
     }
 }

@@ -5,18 +5,20 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::unix::fs::MetadataExt as _;
 
 use super::database::Database;
-use super::error::{at_greeting, at_login};
-use super::protocol::{Connection, Packets};
+use super::error::{greeting_failure, login_failure};
+use super::protocol::{Connection, PacketStream};
 use crate::store::StoreError;
-use crate::store::net::{Dial, Dialer, Failure, Peer};
+use crate::store::net::{ConnectFailure, Dial, Dialer, Peer};
 
 /// Connects to the first host that answers.
 pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connection, StoreError> {
-    dialer.begin(dialer.is_holding);
+    dialer.begin_operation(dialer.is_holding);
     let connection = dialer.connect(|dial| {
         log_in(database, dial).or_else(|failure| match dial.peer {
-            Peer::Address(..) => by_usual_socket(database, dial, failure),
-            Peer::Socket(ref path) => by_port(database, dial, path, &failure).ok_or(failure),
+            Peer::Address(..) => fall_back_to_socket(database, dial, failure),
+            Peer::Socket(ref path) => {
+                fall_back_to_tcp(database, dial, path, &failure).ok_or(failure)
+            }
         })
     })?;
 
@@ -27,9 +29,9 @@ pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connec
     Ok(connection)
 }
 
-pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
-    let (packets, greeting) = Packets::greet(dial.open_plain()?, dial)
-        .map_err(|error| at_greeting(&error, dial.server))?;
+pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, ConnectFailure> {
+    let (packets, greeting) = PacketStream::read_greeting(dial.open_plain()?, dial)
+        .map_err(|error| greeting_failure(&error, dial.server))?;
     if is_vitess(&greeting.server_version_str()) {
         let why = "is Vitess, which cannot parse dblock's statements; use MySQL or MariaDB";
         return Err(StoreError::Denied(format!("{} {why}", dial.server)).into());
@@ -37,7 +39,7 @@ pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection,
 
     let encrypted = packets.is_encrypted();
     Connection::log_in(packets, &greeting, database, dial)
-        .map_err(|error| at_login(&error, dial.server, encrypted))
+        .map_err(|error| login_failure(&error, dial.server, encrypted))
 }
 
 /// Vitess knows only a plain `ROLLBACK`, and its error for any other looks like an outage.
@@ -50,11 +52,11 @@ fn is_vitess(version: &str) -> bool {
 /// account with `unix_socket`. Locks on a different server would exclude nobody, so the server
 /// behind the socket must listen on the same port, and there is no fallback if the port is merely
 /// unreachable.
-fn by_usual_socket(
+fn fall_back_to_socket(
     database: &Database,
     dial: &Dial<'_>,
-    mut failure: Failure,
-) -> Result<Connection, Failure> {
+    mut failure: ConnectFailure,
+) -> Result<Connection, ConnectFailure> {
     let path = database.sockets.iter().find(|path| has_trusted_owner(path));
     let (Some(path), Peer::Address(_, address)) = (path, &dial.peer) else {
         return Err(failure);
@@ -66,7 +68,7 @@ fn by_usual_socket(
     if matches!(failure.error, StoreError::Denied(_))
         && let Ok(mut connection) = log_in(database, &Dial { peer, ..*dial })
         && connection.send(&has_port, dial.deadline).is_ok()
-        && matches!(connection.result(), Ok(Some(result)) if !result.rows.is_empty())
+        && matches!(connection.next_result(), Ok(Some(result)) if !result.rows.is_empty())
     {
         return Ok(connection);
     }
@@ -88,11 +90,11 @@ fn has_trusted_owner(path: &str) -> bool {
 
 /// Falls back to TCP in two cases: the login over the socket was refused, and the server behind the
 /// port owns that socket; or the socket does not exist, and the settings also name a port.
-fn by_port(
+fn fall_back_to_tcp(
     database: &Database,
     dial: &Dial<'_>,
     path: &str,
-    failure: &Failure,
+    failure: &ConnectFailure,
 ) -> Option<Connection> {
     let port = database.port?;
     let socket = fs::canonicalize(path).ok();

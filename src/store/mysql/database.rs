@@ -33,7 +33,7 @@ pub(super) struct Database {
     /// The sockets that `localhost` may mean to MySQL's clients.
     pub(super) sockets: Vec<String>,
     /// The fallback port if TLS is required on a socket. Version 0.1 connects to this port instead.
-    pub(super) port: Option<Port>,
+    pub(super) port: Option<LocalPort>,
     pub(super) public_key: ServerKey,
     /// Whether a user-level lock protects each lease.
     pub(super) locks_row: bool,
@@ -41,7 +41,7 @@ pub(super) struct Database {
 
 /// A TCP port of `localhost`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Port {
+pub(super) struct LocalPort {
     pub(super) number: u16,
     /// Whether the settings name it, as opposed to the default.
     pub(super) is_named: bool,
@@ -51,11 +51,11 @@ impl Database {
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
         let name = fields
             .get(Field::Database)
-            .ok_or_else(|| URL.missing(Field::Database))?;
+            .ok_or_else(|| URL.missing_field_error(Field::Database))?;
         let locks_row = match fields.get(Field::Lock) {
             None => false,
             Some("row") => true,
-            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'row', if set")),
+            Some(_) => return Err(fields.invalid_value(Field::Lock, &"must be 'row', if set")),
         };
 
         let is_localhost =
@@ -68,8 +68,8 @@ impl Database {
 
         // Debian's files name a socket even on hosts without a server, and released versions
         // reach `localhost` over TCP if TLS is required.
-        let tls_on_socket =
-            !is_localhost || source(fields, Field::Host) == source(fields, Field::Socket);
+        let tls_on_socket = !is_localhost
+            || field_source(fields, Field::Host) == field_source(fields, Field::Socket);
         let server = Server::new(&without_unneeded_tls(fields), &URL, tls_on_socket)?;
 
         Ok(Self {
@@ -84,7 +84,7 @@ impl Database {
 }
 
 /// Returns where a field was set. Two lines of one file count as the same source.
-fn source(fields: &Fields, field: Field) -> Option<&str> {
+fn field_source(fields: &Fields, field: Field) -> Option<&str> {
     fields.origin(field)?.split(", line ").next()
 }
 
@@ -106,7 +106,7 @@ fn without_unneeded_tls(fields: &Fields) -> Fields {
 }
 
 /// See [`Database::port`].
-fn fallback_port(fields: &Fields, server: &Server) -> Option<Port> {
+fn fallback_port(fields: &Fields, server: &Server) -> Option<LocalPort> {
     let is_tls_on_socket = matches!(server.address, ServerAddress::Socket(_))
         && server.tls.is_required()
         && fields.get(Field::Protocol).is_none();
@@ -115,7 +115,7 @@ fn fallback_port(fields: &Fields, server: &Server) -> Option<Port> {
     }
 
     let named = fields.get(Field::Port).and_then(parse_port);
-    Some(Port {
+    Some(LocalPort {
         number: named.unwrap_or(URL.port),
         is_named: named.is_some(),
     })

@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind};
 
 use mysql::{DriverError, Error, MySqlError};
 
-use super::codes::{self, Meaning};
+use super::codes::{self, ErrorClass};
 use super::session::PRESET_CLOCK;
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
-use crate::store::net::{self, Failure, FailureKind, Server, ServerAddress, is_timeout};
+use crate::store::net::{self, ConnectFailure, FailureKind, Server, ServerAddress, is_timeout};
 use crate::store::phrases::TABLES_ARE_MISSING;
 use crate::store::quotation::quote;
 use crate::store::tls::{self, TlsFault};
@@ -21,7 +21,7 @@ const ACCESS_DENIED: u16 = 1045;
 pub(super) const CLEAR_TEXT: &str = "mysql_clear_password";
 
 /// Returns the error if it is the server's own.
-pub(super) fn sent(error: &Error) -> Option<&MySqlError> {
+pub(super) fn as_server_error(error: &Error) -> Option<&MySqlError> {
     match error {
         Error::MySqlError(sent) => Some(sent),
         _ => None,
@@ -49,18 +49,20 @@ pub(super) enum Recovery {
 }
 
 pub(super) fn recovery(error: &Error) -> Recovery {
-    match sent(error).map(|sent| codes::look_up(sent.code, &sent.message).0) {
-        Some(Meaning::Again | Meaning::Denied | Meaning::Schema) => Recovery::SameConnection,
-        Some(Meaning::Held) => Recovery::NextHostIfAny,
-        Some(Meaning::Unknown | Meaning::ReadOnly) => Recovery::NextHost,
+    match as_server_error(error).map(|sent| codes::look_up(sent.code, &sent.message).0) {
+        Some(ErrorClass::Again | ErrorClass::Denied | ErrorClass::Schema) => {
+            Recovery::SameConnection
+        }
+        Some(ErrorClass::Held) => Recovery::NextHostIfAny,
+        Some(ErrorClass::Unknown | ErrorClass::ReadOnly) => Recovery::NextHost,
         None if stream_error(error).is_some_and(is_timeout) => Recovery::NextHost,
         None => Recovery::NewConnection,
     }
 }
 
 pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
-    if let Some(sent) = sent(error) {
-        return refusal(sent, server);
+    if let Some(sent) = as_server_error(error) {
+        return classify_server_error(sent, server);
     }
     let Some(cause) = stream_error(error) else {
         return Unavailable(format!(
@@ -69,7 +71,7 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
     };
 
     let why = match cause.kind() {
-        _ if is_timeout(cause) => return net::lost(server, cause),
+        _ if is_timeout(cause) => return net::connection_lost(server, cause),
         ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe | ErrorKind::Other => "it was closed",
         ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => "it was reset",
         ErrorKind::InvalidData => "TLS failed",
@@ -80,59 +82,59 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
     ))
 }
 
-fn refusal(sent: &MySqlError, server: &Server) -> StoreError {
+fn classify_server_error(sent: &MySqlError, server: &Server) -> StoreError {
     let (meaning, advice) = codes::look_up(sent.code, &sent.message);
     let text = format!("{} ({})", quote(&sent.message), sent.code);
     let says = |what| format!("{server} {what}: {text}; {advice}");
     let tables = |what| Schema(format!("the tables {what}: {text}; {advice}"));
 
     match (meaning, sent.code) {
-        (Meaning::Again | Meaning::Held, _) => Transient(says("reports a temporary error")),
-        (Meaning::Unknown, _) => Unavailable(says("failed")),
-        (Meaning::ReadOnly, _) => ReadOnly(says("is read-only")),
-        (Meaning::Denied, _) if text.contains(PRESET_CLOCK) => Denied(format!(
+        (ErrorClass::Again | ErrorClass::Held, _) => Transient(says("reports a temporary error")),
+        (ErrorClass::Unknown, _) => Unavailable(says("failed")),
+        (ErrorClass::ReadOnly, _) => ReadOnly(says("is read-only")),
+        (ErrorClass::Denied, _) if text.contains(PRESET_CLOCK) => Denied(format!(
             "{server} is a Galera node, and something (such as init_connect or a proxy) overrides \
              the time in each session, which dblock cannot reset there"
         )),
         // Only a view needs this privilege.
-        (Meaning::Denied, _) if text.contains("SHOW VIEW") => Schema(format!(
+        (ErrorClass::Denied, _) if text.contains("SHOW VIEW") => Schema(format!(
             "dblock_lock on {server} is a view and must be a table: {text}"
         )),
-        // `at_login` adds the advice.
+        // `login_failure` adds the advice.
         (_, ACCESS_DENIED) if server.password.is_some() => {
             Denied(format!("{server} refuses: {text}"))
         }
-        (Meaning::Denied, _) => Denied(says("refuses")),
-        (Meaning::Schema, 1146) => Schema(format!(
+        (ErrorClass::Denied, _) => Denied(says("refuses")),
+        (ErrorClass::Schema, 1146) => Schema(format!(
             "{TABLES_ARE_MISSING} on {server}: {text}; {advice}"
         )),
-        (Meaning::Schema, 1054) => tables(format!("on {server} are from an earlier version")),
-        (Meaning::Schema, _) => tables(format!("on {server} do not match dblock's schema")),
+        (ErrorClass::Schema, 1054) => tables(format!("on {server} are from an earlier version")),
+        (ErrorClass::Schema, _) => tables(format!("on {server} do not match dblock's schema")),
     }
 }
 
 /// Explains a failed login. Whatever the error is, no statement was sent.
-pub(super) fn at_login(error: &Error, server: &Server, encrypted: bool) -> Failure {
-    let code = sent(error).map(|sent| sent.code);
+pub(super) fn login_failure(error: &Error, server: &Server, encrypted: bool) -> ConnectFailure {
+    let code = as_server_error(error).map(|sent| sent.code);
     let cause = match code {
         // ER_CON_COUNT_ERROR, ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED
         Some(1040 | 1203 | 1226) => FailureKind::Full,
-        _ => stream_error(error).map_or(FailureKind::Other, FailureKind::of),
+        _ => stream_error(error).map_or(FailureKind::Other, FailureKind::from_io_error),
     };
 
-    let error = match in_handshake(error, server).unwrap_or_else(|| classify(error, server)) {
+    let error = match handshake_error(error, server).unwrap_or_else(|| classify(error, server)) {
         Unavailable(text) => Unreachable(text),
         Denied(text) if code == Some(ACCESS_DENIED) => {
             Denied(text + &password_advice(server, encrypted))
         }
         other => other,
     };
-    Failure { error, cause }
+    ConnectFailure { error, cause }
 }
 
 /// Explains why no greeting has come. MySQL speaks first, whereas other servers wait for the client.
-pub(super) fn at_greeting(error: &Error, server: &Server) -> Failure {
-    let mut failure = at_login(error, server, false);
+pub(super) fn greeting_failure(error: &Error, server: &Server) -> ConnectFailure {
+    let mut failure = login_failure(error, server, false);
     if stream_error(error).is_some_and(is_timeout)
         && let ServerAddress::Hosts(_) = server.address
         && let Unreachable(text) = &mut failure.error
@@ -144,7 +146,7 @@ pub(super) fn at_greeting(error: &Error, server: &Server) -> Failure {
 
 /// Explains errors whose meaning is clear only during a login. On an established connection, they
 /// do not show what the server has executed.
-fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
+fn handshake_error(error: &Error, server: &Server) -> Option<StoreError> {
     use DriverError::{PacketOutOfSync, Protocol41NotSet, UnexpectedPacket};
     // Such as the X Protocol on port 33060.
     let foreign = Unreachable(format!(
@@ -201,7 +203,7 @@ fn password_advice(server: &Server, encrypted: bool) -> String {
     let Some(password) = &server.password else {
         return String::new();
     };
-    if let Some(oddity) = password.oddity() {
+    if let Some(oddity) = password.describe_oddity() {
         return format!("; the given password {oddity}");
     }
 

@@ -2,7 +2,10 @@
 
 use super::client::ReconnectingClient;
 use super::doctor;
-use super::facts::{COUNTERS, Member, NEEDED, READ_ONLY, ServerFacts, Unusable, VARIABLES, Values};
+use super::facts::{
+    COUNTERS, GlobalValues, Member, READ_ONLY, REQUIRED_TABLES, ServerFacts, UnusableTable,
+    VARIABLES,
+};
 use super::schema::{self, HISTORY, LOCKS};
 use crate::store::sql::{self, SqlClient, StatementResult, Tables as _};
 use crate::store::{Finding, Result, StoreError, phrases};
@@ -30,26 +33,26 @@ const FOREIGN_KEYS: &str = "information_schema.referential_constraints \
 
 /// See [`Store::examine`](crate::store::Store::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
-    let facts = facts(client)?;
+    let facts = collect_facts(client)?;
     let mut findings = doctor::judge(&facts);
     // An account that may not use a table cannot see its definition.
     if facts.has_lost_its_cluster() || !facts.can_lock() {
         return Ok(findings);
     }
 
-    let found = schema::inspect(client)
+    let found = schema::inspect_tables(client)
         .and_then(|_| schema::check_tokens(client))
         .and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
     findings.push(sql::schema_finding(found)?);
-    if is_usable && let Some(growth) = client.growth() {
+    if is_usable && let Some(growth) = client.growth_finding() {
         findings.push(growth);
     }
     Ok(findings)
 }
 
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
-pub(super) fn values(client: &mut ReconnectingClient) -> Result<Values> {
+pub(super) fn read_values(client: &mut ReconnectingClient) -> Result<GlobalValues> {
     let variables = show_global("VARIABLES", &[VARIABLES, READ_ONLY]);
     let counters = show_global("STATUS", &[COUNTERS]);
     Ok(read_global(&client.exchange_all(&[variables, counters])?))
@@ -62,8 +65,8 @@ pub(super) fn show_global(kind: &str, names: &[&str]) -> String {
 }
 
 /// Reads the answers to [`show_global`].
-pub(super) fn read_global(answers: &[StatementResult]) -> Values {
-    let mut values = Values::new();
+pub(super) fn read_global(answers: &[StatementResult]) -> GlobalValues {
+    let mut values = GlobalValues::new();
     for row in answers.iter().flat_map(|answer| &answer.rows) {
         if let (Some(name), Some(value)) = (row.at(0), row.at(1)) {
             values.insert(name.to_lowercase(), value.to_owned());
@@ -73,13 +76,13 @@ pub(super) fn read_global(answers: &[StatementResult]) -> Values {
 }
 
 /// Collects the facts that the account may read.
-fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
-    let values = values(client)?;
+fn collect_facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
+    let values = read_values(client)?;
     let has_groups = values.contains_key("group_replication_single_primary_mode");
     let mut facts = ServerFacts {
         values,
         connect_timeout: client.dialer.limits.connect,
-        relies_on_cache: client.relies_on_cache(),
+        relies_on_cache: client.relies_on_auth_cache(),
         ..ServerFacts::default()
     };
     if facts.has_lost_its_cluster() {
@@ -104,9 +107,9 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
             unreachable: answer.cell(2).unwrap_or(0),
         });
     }
-    facts.has_source = has_source(client)?;
+    facts.has_source = has_replication_source(client)?;
     facts.global_privileges = global_privileges(client)?;
-    privileges(client, &mut facts)?;
+    find_unusable_tables(client, &mut facts)?;
     Ok(facts)
 }
 
@@ -123,7 +126,7 @@ fn count_visible(client: &mut ReconnectingClient, rows: &str) -> Result<u64> {
 }
 
 /// Returns whether the server applies another's commits, if the account may see that.
-fn has_source(client: &mut ReconnectingClient) -> Result<bool> {
+fn has_replication_source(client: &mut ReconnectingClient) -> Result<bool> {
     // MySQL 5.7 has only the old word, and 8.4 only the new one.
     for word in ["slave", "replica"] {
         if let Some(status) = client.ask_if_possible(format!("SHOW {word} STATUS"))? {
@@ -152,17 +155,19 @@ fn global_privileges(client: &mut ReconnectingClient) -> Result<Vec<String>> {
 }
 
 /// Finds the tables that the account may not use as required.
-fn privileges(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Result<()> {
+fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Result<()> {
     let login = client.ask("SELECT DATABASE(), CURRENT_USER()")?;
     for (table, statement) in privilege_checks(facts.is_mariadb()) {
         let (why, grant) = match client.ask(statement) {
             Ok(_) => continue,
-            Err(StoreError::Denied(text)) => match grant(table, &login) {
+            Err(StoreError::Denied(text)) => match grant_statement(table, &login) {
                 Some(grant) => ("privileges are missing".to_owned(), Some(grant)),
                 None => (text, None),
             },
             // The schema check gives a better message.
-            Err(StoreError::Schema(_) | StoreError::Transient(_)) if NEEDED.contains(&table) => {
+            Err(StoreError::Schema(_) | StoreError::Transient(_))
+                if REQUIRED_TABLES.contains(&table) =>
+            {
                 continue;
             }
             Err(StoreError::Schema(text)) if phrases::lacks_tables(&text) => (text, None),
@@ -185,7 +190,7 @@ fn privileges(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Resul
         };
 
         if facts.unusable.iter().all(|known| known.table != table) {
-            facts.unusable.push(Unusable { table, why, grant });
+            facts.unusable.push(UnusableTable { table, why, grant });
         }
     }
     Ok(())
@@ -221,7 +226,7 @@ fn privilege_checks(is_mariadb: bool) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the GRANT on a table for the account that the server has matched to the login.
-fn grant(table: &str, login: &StatementResult) -> Option<String> {
+fn grant_statement(table: &str, login: &StatementResult) -> Option<String> {
     let database: String = login.cell(0)?;
     let account: String = login.cell(1)?;
     let (user, host) = account.rsplit_once('@')?;

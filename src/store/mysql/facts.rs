@@ -6,12 +6,12 @@ use std::time::Duration;
 use super::schema::LOCKS;
 
 /// Global variables and status counters, by their names in lower case.
-pub(super) type Values = HashMap<String, String>;
+pub(super) type GlobalValues = HashMap<String, String>;
 
 /// Facts about a server. Variables that it does not have are missing.
 #[derive(Debug, Default)]
 pub(super) struct ServerFacts {
-    pub(super) values: Values,
+    pub(super) values: GlobalValues,
     /// Number of connected replicas that the account can see.
     pub(super) replicas: u64,
     /// Whether the account can see that the server applies the commits of another.
@@ -27,7 +27,7 @@ pub(super) struct ServerFacts {
     /// Number of foreign keys from and to the lock table.
     pub(super) foreign_keys: u64,
     /// Tables that the account cannot use as required.
-    pub(super) unusable: Vec<Unusable>,
+    pub(super) unusable: Vec<UnusableTable>,
     /// Why the privileges could not be checked, if so.
     pub(super) hindrance: Option<String>,
     /// Whether the server is read-only, and so refused the checks of privileges.
@@ -39,11 +39,11 @@ pub(super) struct ServerFacts {
 }
 
 /// The tables that every lock needs.
-pub(super) const NEEDED: [&str; 2] = [LOCKS, "dblock_meta"];
+pub(super) const REQUIRED_TABLES: [&str; 2] = [LOCKS, "dblock_meta"];
 
 /// A table that the account cannot use.
 #[derive(Debug)]
-pub(super) struct Unusable {
+pub(super) struct UnusableTable {
     pub(super) table: &'static str,
     pub(super) why: String,
     /// The statement that grants the missing privileges, if they are the reason.
@@ -71,11 +71,11 @@ impl ServerFacts {
         says("version") || says("version_comment")
     }
 
-    /// Returns whether the account can use the [`NEEDED`] tables, as far as is known.
+    /// Returns whether the account can use the [`REQUIRED_TABLES`] tables, as far as is known.
     pub(super) fn can_lock(&self) -> bool {
         self.unusable
             .iter()
-            .all(|unusable| !NEEDED.contains(&unusable.table))
+            .all(|unusable| !REQUIRED_TABLES.contains(&unusable.table))
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
@@ -104,7 +104,7 @@ impl ServerFacts {
 }
 
 /// Returns whether a switch is on, at any level: MariaDB 12 also has `read_only=NO_LOCK`.
-pub(super) fn is_on(values: &Values, name: &str) -> bool {
+pub(super) fn is_on(values: &GlobalValues, name: &str) -> bool {
     let value = values.get(name).map(String::as_str);
     !matches!(value, None | Some("OFF" | "0" | "NO" | ""))
 }
@@ -129,7 +129,7 @@ pub(super) const COUNTERS: &str = "threads_connected innodb_row_lock_waits \
 
 /// Returns whether this is a Galera node. In Percona XtraDB Cluster, only sessions have
 /// `wsrep_on`.
-pub(super) fn is_galera(values: &Values) -> bool {
+pub(super) fn is_galera(values: &GlobalValues) -> bool {
     match values.get("wsrep_on") {
         Some(switch) => switch == "ON",
         None => values

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
 use super::database::Database;
-use super::protocol::{Connection, Packets};
+use super::protocol::{Connection, PacketStream};
 use super::{error, public_key};
 use crate::fuzz;
 use crate::store::Address;
@@ -54,17 +54,17 @@ fn player(mode: &str) -> impl Fn(&[u8]) -> bool + use<> {
             deadline,
             call: limit,
         };
-        let read = Packets::greet(stream, &dial).and_then(|(packets, greeting)| {
+        let read = PacketStream::read_greeting(stream, &dial).and_then(|(packets, greeting)| {
             let mut conn = Connection::log_in(packets, &greeting, &database, &dial)?;
             conn.send("SELECT 1", deadline)?;
             let mut rows = 0;
-            while let Some(result) = conn.result()? {
+            while let Some(result) = conn.next_result()? {
                 rows += result.rows.len();
             }
             Ok(rows)
         });
         matches!(
-            read.map_err(|error| error::at_login(&error, server, false)),
+            read.map_err(|error| error::login_failure(&error, server, false)),
             Ok(1..)
         )
     }

@@ -17,7 +17,7 @@ pub(super) enum GroupNeed {
 
 /// Whether a server belongs to a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Group {
+pub(super) enum GroupMembership {
     /// The server is assumed to be in no group, until it rejects the session settings.
     #[default]
     Unlikely,
@@ -42,7 +42,7 @@ const ONLINE_CHECK: &str = "group_replication_get_communication_protocol()";
 const WAITING_LEVEL: &str = "IF(@@global.group_replication_consistency LIKE '%AFTER',\
     'BEFORE_AND_AFTER','BEFORE')";
 
-impl Group {
+impl GroupMembership {
     /// Returns the expression for `sql_mode`, and further settings. The expression yields `mode`,
     /// or fails to abort the packet. A separate query would cost servers without a group a round
     /// trip.

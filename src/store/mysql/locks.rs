@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
-use super::schema::{LOCKS, Missing};
+use super::schema::{LOCKS, MissingColumns};
 use super::sql::{BEGIN, COMMIT, NOW, SQL, assertion};
 use crate::lock::{Claimant, Grant, Key, Request, Revive, Row};
-use crate::store::sql::{Assignment, LockTable, Packet, Success, is_for_a_job};
+use crate::store::sql::{Assignment, LockTable, OnSuccessRow, Packet, is_for_a_job};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
@@ -18,7 +18,7 @@ pub(super) const NO_TOKEN: &str = "1467";
 /// the row exists, so tokens rise after a failover that lost commits, TRUNCATE or restoring an old
 /// dump.
 fn lock_row(key: &Key, slot: u16, change: &str) -> String {
-    let key = SQL.text(key.as_str());
+    let key = SQL.text_literal(key.as_str());
     format!(
         "INSERT INTO dblock_lock (lock_key,slot,token,\
          state,owner_id,expire_at,acquired_at,ttl_ms,kind,host,pid,user_name,command) \
@@ -46,7 +46,7 @@ pub(super) fn writer_exclusion(request: &Request) -> Option<WriterExclusion> {
 
     let key = &request.key;
     let exclusive_slot = 0;
-    let row = SQL.of_slot(key, exclusive_slot);
+    let row = SQL.matches_slot(key, exclusive_slot);
 
     let is_live = format!("{row} AND state IN ('held','revoked') AND expire_at>{NOW}");
     let has_no_writer = format!("SELECT 1-COUNT(*) FROM dblock_lock WHERE {is_live}");
@@ -67,15 +67,19 @@ pub(super) fn writer_exclusion(request: &Request) -> Option<WriterExclusion> {
 
 /// Returns the statements of a transaction that takes a slot if it is free. They hold one row
 /// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
-pub(super) fn take(request: &Request, success: Success, missing: &Missing) -> [String; 3] {
+pub(super) fn take_slot(
+    request: &Request,
+    success: OnSuccessRow,
+    missing: &MissingColumns,
+) -> [String; 3] {
     let lock = lock_row(&request.key, request.slot, "slot=slot");
 
-    let row = SQL.of_slot(&request.key, request.slot);
-    let is_free = SQL.is_free(success == Success::Keep);
+    let row = SQL.matches_slot(&request.key, request.slot);
+    let is_free = SQL.is_free(success == OnSuccessRow::Keep);
     let delete_if_free = SQL.delete_locks(&format!("{row} AND {is_free} LIMIT 1"));
 
     // The lease's token is the next number of the counter, drawn under the lock of the row.
-    let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
+    let mut lease = missing.strip_from_row(LOCKS, SQL.lease_columns(request));
     lease.push(acquired_now());
     let insert = ReconnectingClient::insert_once(lease);
 
@@ -87,8 +91,8 @@ fn acquired_now() -> Assignment {
 }
 
 /// Inserts or updates the block of a key.
-pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {
-    SQL.block(key, length, by, &[acquired_now()])
+pub(super) fn block(key: &Key, duration: Option<Duration>, by: &Claimant) -> String {
+    SQL.block(key, duration, by, &[acquired_now()])
 }
 
 impl LockTable for ReconnectingClient {
@@ -141,7 +145,7 @@ pub(in crate::store) fn fence(table: &str, grant: &Grant) -> String {
 
 /// Waits until no transaction has a [`fence`] on a lease.
 pub(super) fn await_fence(grant: &Grant) -> String {
-    let which = SQL.of_slot(&grant.key, grant.slot);
+    let which = SQL.matches_slot(&grant.key, grant.slot);
     format!("SELECT slot FROM dblock_lock WHERE {which} FOR UPDATE")
 }
 
@@ -164,7 +168,8 @@ mod tests {
             kind: Kind::Run,
             claimant: Claimant::default(),
         };
-        let [lock, clear, insert] = take(&request, Success::Keep, &Missing::default());
+        let [lock, clear, insert] =
+            take_slot(&request, OnSuccessRow::Keep, &MissingColumns::default());
         let place = "lock_key='nightly' AND slot=0";
         assert!(clear.contains(place), "{clear}");
         let all = [lock, clear, insert].concat();

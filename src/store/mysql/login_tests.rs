@@ -8,9 +8,9 @@ use nix::unistd::geteuid;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, digest};
 
 use super::connect::connect;
-use super::database::{Database, Port};
-use super::error::at_login;
-use super::protocol::{Connection, Packets};
+use super::database::{Database, LocalPort};
+use super::error::login_failure;
+use super::protocol::{Connection, PacketStream};
 use crate::store::Limits;
 use crate::store::fixtures::certificates::{ClientFiles, Subject, TlsServer, hex};
 use crate::store::fixtures::server::{Client, LIMIT, Received, Script, ScriptedServer};
@@ -162,10 +162,14 @@ fn try_login(database: &Database, mysql: Mysql) -> (Result<(), String>, Received
     let server = ScriptedServer::on_port(mysql.script());
     let (stream, dial) = server.connect_as_if_remote(&database.server);
 
-    let outcome = Packets::greet(stream, &dial)
+    let outcome = PacketStream::read_greeting(stream, &dial)
         .and_then(|(packets, greeting)| Connection::log_in(packets, &greeting, database, &dial))
         .map(drop)
-        .map_err(|error| at_login(&error, &database.server, false).error.to_string());
+        .map_err(|error| {
+            login_failure(&error, &database.server, false)
+                .error
+                .to_string()
+        });
     (outcome, server.finish())
 }
 
@@ -488,7 +492,7 @@ fn a_port_replaces_a_socket_only_after_a_refusal_by_the_same_server() {
             ScriptedServer::on_port(Mysql::with_rows(&[&files.path(reported_socket)]).script());
 
         let mut database = database_at(&format!("mysql://jobs@localhost/ops?socket={socket}"));
-        database.port = Some(Port {
+        database.port = Some(LocalPort {
             number: on_port.address().port(),
             is_named: true,
         });
@@ -502,7 +506,7 @@ fn a_port_replaces_a_missing_socket_only_if_the_settings_name_that_port() {
     let mut database = database_at("mysql://jobs@localhost/ops?socket=$DIR/missing");
 
     for (is_named, expected) in [(true, Ok(())), (false, Err("there is no such socket"))] {
-        database.port = Some(Port {
+        database.port = Some(LocalPort {
             number: server.address().port(),
             is_named,
         });

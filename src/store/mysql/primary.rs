@@ -27,7 +27,7 @@ pub(super) fn is_from_replica(error: &MySqlError) -> bool {
 
 /// Returns whether the session settings may have failed because a server or a proxy cannot evaluate
 /// [`IS_READ_ONLY`]. A temporary error must not count, because a replica can return one too.
-pub(super) fn rejects_question(error: &MySqlError) -> bool {
+pub(super) fn rejects_read_only_check(error: &MySqlError) -> bool {
     // Bad syntax, a proxy's own error, a forbidden command, an unknown variable, a missing
     // privilege, an unsupported feature, a variable of another scope.
     matches!(error.code, 1064 | 1105 | 1148 | 1193 | 1227 | 1235 | 1238)
@@ -53,13 +53,13 @@ impl PrimarySearch {
     /// Moves the dialer on from a read-only host. Fails once every host has been tried.
     pub(super) fn leave_replica(&mut self, dialer: &mut Dialer) -> Result<(), NoPrimary> {
         self.failures.extend(dialer.take_failed_hosts());
-        self.replicas.insert(dialer.host());
+        self.replicas.insert(dialer.host_index());
         self.failures
             .retain(|host, _| !self.replicas.contains(host));
         dialer.leave_read_only();
 
         let hosts_tried = self.replicas.len() + self.failures.len();
-        if hosts_tried < dialer.server.address.count() {
+        if hosts_tried < dialer.server.address.host_count() {
             return Ok(());
         }
         Err(NoPrimary {
@@ -70,7 +70,7 @@ impl PrimarySearch {
     }
 
     fn error(&self, dialer: &Dialer) -> StoreError {
-        let text = net::without_primary(&dialer.server, &self.replicas, &self.failures);
+        let text = net::no_primary_message(&dialer.server, &self.replicas, &self.failures);
         if self.failures.values().any(StoreError::is_retryable) {
             // Callers retry this kind: the primary may return, or a replica may take its place.
             StoreError::Transient(text)

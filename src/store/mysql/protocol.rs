@@ -39,7 +39,7 @@ const MAX_PACKET: u32 = 16 << 20;
 /// The character set `utf8mb4` with its general collation.
 const UTF8MB4: u8 = 45;
 /// How long the end of a connection may take.
-const QUIT: Duration = Duration::from_millis(100);
+const QUIT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The client's capabilities. The server's are in its greeting.
 const CAPABILITIES: CapabilityFlags = CapabilityFlags::CLIENT_PROTOCOL_41
@@ -54,7 +54,7 @@ const CAPABILITIES: CapabilityFlags = CapabilityFlags::CLIENT_PROTOCOL_41
     .union(CapabilityFlags::CLIENT_CONNECT_WITH_DB);
 
 /// A stream of packets.
-pub(super) struct Packets {
+pub(super) struct PacketStream {
     framed: MySyncFramed<Stream>,
     /// The capabilities that both sides share.
     capabilities: CapabilityFlags,
@@ -62,10 +62,10 @@ pub(super) struct Packets {
     is_trial: bool,
 }
 
-impl Packets {
+impl PacketStream {
     /// Reads the greeting, and turns on TLS if the server has it and the settings want
     /// it.
-    pub(super) fn greet(
+    pub(super) fn read_greeting(
         stream: Stream,
         dial: &Dial<'_>,
     ) -> Result<(Self, HandshakePacket<'static>)> {
@@ -96,7 +96,7 @@ impl Packets {
             && dial.server.password().is_some_and(|text| !text.is_empty())
             && server_proof::is_offered(&greeting.server_version_str());
         if offered.contains(CapabilityFlags::CLIENT_SSL) && dial.server.wants_tls(&dial.peer) {
-            let client = tls.client(dial.peer.host_name(), packets.is_trial);
+            let client = tls.client_connection(dial.peer.host_name(), packets.is_trial);
             packets = packets.encrypt(client.map_err(stream_error)?)?;
         } else if tls.is_required() {
             return Err(DriverError::TlsNotSupported.into());
@@ -124,7 +124,7 @@ impl Packets {
     }
 
     /// Returns the server's certificate if TLS has not verified it.
-    fn unverified(&self) -> Option<&[u8]> {
+    fn unverified_certificate(&self) -> Option<&[u8]> {
         let der = self.framed.get_ref().certificate().unwrap_or_default();
         let is_unverified =
             self.is_trial && Certificate::new(der).is_none_or(|read| read.is_self_issued());
@@ -157,7 +157,12 @@ impl Packets {
     }
 
     /// Answers the greeting.
-    fn introduce(&mut self, server: &Server, database: &str, method: &AuthMethod) -> Result<()> {
+    fn answer_greeting(
+        &mut self,
+        server: &Server,
+        database: &str,
+        method: &AuthMethod,
+    ) -> Result<()> {
         let user = server.user.clone().or_else(login_name).unwrap_or_default();
         let knows_plugins = self
             .capabilities
@@ -182,12 +187,12 @@ impl Packets {
 
     /// Returns whether the connection is a Unix socket, or uses TLS with a verified server.
     fn is_authentic(&self, dial: &Dial<'_>) -> bool {
-        let is_verified = dial.server.tls.verifies() && self.unverified().is_none();
+        let is_verified = dial.server.tls.verifies() && self.unverified_certificate().is_none();
         (self.is_encrypted() && is_verified) || matches!(dial.peer, Peer::Socket(_))
     }
 
     /// Returns the answer to a server that wants the password itself.
-    fn protect(
+    fn protect_password(
         &mut self,
         password: &str,
         challenge: &[u8],
@@ -250,7 +255,7 @@ struct AuthMethod {
 }
 
 impl AuthMethod {
-    fn of_greeting(greeting: &HandshakePacket<'_>) -> Self {
+    fn from_greeting(greeting: &HandshakePacket<'_>) -> Self {
         let plugin = match greeting.auth_plugin() {
             Some(AuthPlugin::CachingSha2Password) => AuthPlugin::CachingSha2Password,
             // The server asks to switch plugins if the account needs a different plugin.
@@ -296,7 +301,7 @@ impl AuthMethod {
 
 /// A connection that is logged in.
 pub(super) struct Connection {
-    pub(super) packets: Packets,
+    pub(super) packets: PacketStream,
     pub(super) peer: Peer,
     /// The time limit of each exchange.
     pub(super) call: Duration,
@@ -311,7 +316,7 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn log_in(
-        mut packets: Packets,
+        mut packets: PacketStream,
         greeting: &HandshakePacket<'_>,
         database: &Database,
         dial: &Dial<'_>,
@@ -323,15 +328,15 @@ impl Connection {
         let mut relies_on_cache = false;
 
         let password = dial.server.password();
-        let mut method = AuthMethod::of_greeting(greeting);
-        packets.introduce(dial.server, &database.name, &method)?;
+        let mut method = AuthMethod::from_greeting(greeting);
+        packets.answer_greeting(dial.server, &database.name, &method)?;
         loop {
             let packet = packets.read()?;
-            if let Some(certificate) = packets.unverified() {
+            if let Some(certificate) = packets.unverified_certificate() {
                 let password = password.unwrap_or_default();
                 let challenge = greeting.nonce();
                 let proof =
-                    server_proof::expected(&method.plugin, password, &challenge, certificate);
+                    server_proof::expected_proof(&method.plugin, password, &challenge, certificate);
                 let is_proof = proof.is_some_and(|proof| packet.ends_with(proof.as_bytes()));
                 let is_proven_success = packet[0] == 0 && is_proof;
                 let is_plugin_switch = packet[0] == 0xfe;
@@ -363,9 +368,12 @@ impl Connection {
                     relies_on_cache = !can_protect;
                     continue;
                 }
-                ([1, 4], AuthPlugin::CachingSha2Password) => {
-                    packets.protect(password.unwrap_or_default(), &method.challenge, key, peer)?
-                }
+                ([1, 4], AuthPlugin::CachingSha2Password) => packets.protect_password(
+                    password.unwrap_or_default(),
+                    &method.challenge,
+                    key,
+                    peer,
+                )?,
                 (parameters, plugin @ AuthPlugin::MariadbParsec { .. }) => {
                     let parameters = parameters.strip_prefix(&[1]).unwrap_or(parameters);
                     // A million rounds of hashing and more would outlast the deadline.
@@ -398,16 +406,16 @@ impl Connection {
     /// Sends statements in one packet, and returns all their results.
     pub(super) fn query(&mut self, statements: &str) -> Result<Vec<StatementResult>> {
         self.send(statements, clock::now() + self.call)?;
-        iter::from_fn(|| self.result().transpose()).collect()
+        iter::from_fn(|| self.next_result().transpose()).collect()
     }
 
     /// Sends statements in one packet. They must be answered before the deadline.
     pub(super) fn send(&mut self, statements: &str, deadline: Tick) -> Result<()> {
         self.has_more = true;
-        self.command(Command::COM_QUERY, statements, deadline)
+        self.send_command(Command::COM_QUERY, statements, deadline)
     }
 
-    fn command(&mut self, command: Command, text: &str, deadline: Tick) -> Result<()> {
+    fn send_command(&mut self, command: Command, text: &str, deadline: Tick) -> Result<()> {
         self.packets.framed.get_mut().set_deadline(deadline);
         self.packets.framed.codec_mut().reset_seq_id();
         self.packets
@@ -416,7 +424,7 @@ impl Connection {
 
     /// Returns the result of the next statement, or `None` after the last one. The
     /// statements before an error have been executed.
-    pub(super) fn result(&mut self) -> Result<Option<StatementResult>> {
+    pub(super) fn next_result(&mut self) -> Result<Option<StatementResult>> {
         if !self.has_more {
             return Ok(None);
         }
@@ -435,15 +443,15 @@ impl Connection {
             }
             // The server asks for a local file.
             0xfb => return Err(DriverError::UnexpectedPacket.into()),
-            _ => self.rows((&packet[..]).read_lenenc_int()?)?,
+            _ => self.read_rows((&packet[..]).read_lenenc_int()?)?,
         };
 
         self.has_more = status.contains(StatusFlags::SERVER_MORE_RESULTS_EXISTS);
         Ok(Some(result))
     }
 
-    fn rows(&mut self, column_count: u64) -> Result<(StatementResult, StatusFlags)> {
-        let columns = self.columns(column_count)?;
+    fn read_rows(&mut self, column_count: u64) -> Result<(StatementResult, StatusFlags)> {
+        let columns = self.read_columns(column_count)?;
         // MySQL ignores the case of names.
         let names: Arc<[String]> = columns
             .iter()
@@ -465,12 +473,16 @@ impl Connection {
             let row: RowDeserializer<(), Text> = ParseBuf(&packet).parse(Arc::clone(&columns))?;
             result.rows.push(TextRow {
                 names: Arc::clone(&names),
-                values: Row::from(row).unwrap().into_iter().map(text).collect(),
+                values: Row::from(row)
+                    .unwrap()
+                    .into_iter()
+                    .map(value_as_text)
+                    .collect(),
             });
         }
     }
 
-    fn columns(&mut self, count: u64) -> Result<Arc<[Column]>> {
+    fn read_columns(&mut self, count: u64) -> Result<Arc<[Column]>> {
         let mut columns = Vec::new();
         for _ in 0..count {
             let packet = self.packets.read()?;
@@ -481,7 +493,7 @@ impl Connection {
 }
 
 /// The text protocol has only bytes and NULL.
-fn text(value: Value) -> Option<String> {
+fn value_as_text(value: Value) -> Option<String> {
     match value {
         Value::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
         _ => None,
@@ -498,7 +510,7 @@ impl fmt::Debug for Connection {
 impl Drop for Connection {
     /// Sends COM_QUIT, or the server would count an aborted connection.
     fn drop(&mut self) {
-        self.command(Command::COM_QUIT, "", clock::now() + QUIT)
+        self.send_command(Command::COM_QUIT, "", clock::now() + QUIT_TIMEOUT)
             .ok();
     }
 }

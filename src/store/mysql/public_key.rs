@@ -35,7 +35,7 @@ impl ServerKey {
                     "{} is not a public key in PEM format, such as the server's public_key.pem",
                     file.path.display()
                 );
-                return Err(fields.wrong(field, &why));
+                return Err(fields.invalid_value(field, &why));
             };
             return Ok(Self::Known(Arc::new(key)));
         }

@@ -14,7 +14,7 @@ use super::connect;
 use super::database::Database;
 use super::error;
 use super::examine::{read_global, show_global};
-use super::facts::{Values, is_galera, is_on};
+use super::facts::{GlobalValues, is_galera, is_on};
 use super::primary::PrimarySearch;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
@@ -59,7 +59,7 @@ impl RowLock {
     /// connection. Returns whether it is locked now. It stays so until [`RowLock::release`],
     /// until the connection breaks, or until the session has been idle for `ttl`.
     pub(super) fn take(&mut self, key: &Key, slot: u16, ttl: Ttl) -> Result<bool> {
-        self.take_within(name(key, slot), ttl, self.limits.connect)
+        self.take_within(slot_lock_name(key, slot), ttl, self.limits.connect)
     }
 
     fn take_within(&mut self, name: String, ttl: Ttl, limit: Duration) -> Result<bool> {
@@ -109,8 +109,8 @@ impl RowLock {
     ///
     /// Gives up after any step that takes longer than a quarter of a call's limit, because the
     /// caller has renewed the lease and must learn of the renewal in time.
-    pub(super) fn keep(&mut self, grant: &Grant, ttl: Ttl) {
-        let name = name(&grant.key, grant.slot);
+    pub(super) fn keep_alive(&mut self, grant: &Grant, ttl: Ttl) {
+        let name = slot_lock_name(&grant.key, grant.slot);
         let limit = self.limits.call / 4;
         if let Some((connection, held_name)) = &mut self.held
             && *held_name == name
@@ -156,7 +156,7 @@ impl RowLock {
             return false;
         };
 
-        let which = SQL.of_slot(key, slot);
+        let which = SQL.matches_slot(key, slot);
         let probe = format!(
             "{ROLLBACK};\nSELECT slot FROM dblock_row_lock WHERE {which} FOR UPDATE NOWAIT;\n{ROLLBACK}"
         );
@@ -164,7 +164,7 @@ impl RowLock {
             return false;
         };
         // ER_LOCK_NOWAIT, and MariaDB's ER_LOCK_WAIT_TIMEOUT. A new database has no such table.
-        error::sent(&error).is_some_and(|refusal| matches!(refusal.code, 3572 | 1205))
+        error::as_server_error(&error).is_some_and(|refusal| matches!(refusal.code, 3572 | 1205))
     }
 
     pub(super) fn release(&mut self) {
@@ -184,10 +184,10 @@ fn prepare(connection: &mut Connection, ttl: Ttl) -> mysql::Result<Fitness> {
         ttl.get().as_millis().div_ceil(1000),
         show_global("VARIABLES", &SETTINGS)
     ))?;
-    Ok(judge(&read_global(&answers)))
+    Ok(judge_fitness(&read_global(&answers)))
 }
 
-fn name(key: &Key, slot: u16) -> String {
+fn slot_lock_name(key: &Key, slot: u16) -> String {
     lock_name(&format!("{PREFIX}{slot}"), key)
 }
 
@@ -197,7 +197,7 @@ pub(super) fn locking_session(
 ) -> Result<Option<LockingSession>> {
     let answer = client.ask(format!(
         "SELECT IS_USED_LOCK({})",
-        name(&grant.key, grant.slot)
+        slot_lock_name(&grant.key, grant.slot)
     ))?;
     Ok(answer.cell(0).map(|id| LockingSession {
         id,
@@ -207,8 +207,8 @@ pub(super) fn locking_session(
 }
 
 /// Reports a server on which `lock=row` adds nothing to the lease.
-pub(super) fn finding(settings: &Values) -> Option<Finding> {
-    if judge(settings) != Fitness::LeaseOnly {
+pub(super) fn fitness_finding(settings: &GlobalValues) -> Option<Finding> {
+    if judge_fitness(settings) != Fitness::LeaseOnly {
         return None;
     }
     Some(Finding::warning(
@@ -229,7 +229,7 @@ enum Fitness {
     Unfit(&'static str),
 }
 
-fn judge(settings: &Values) -> Fitness {
+fn judge_fitness(settings: &GlobalValues) -> Fitness {
     let get = |name| settings.get(name).map_or("", String::as_str);
     let has_group = !get("group_replication_group_name").is_empty();
     if get("wsrep_on") == "ON" {
@@ -255,7 +255,7 @@ mod tests {
         let judge = |pairs: &[(&str, &str)]| {
             let pairs = pairs.iter();
             let settings = pairs.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-            judge(&settings.collect())
+            judge_fitness(&settings.collect())
         };
         assert_eq!(judge(&[]), Fitness::Fit);
         assert_eq!(judge(&[("wsrep_on", "OFF")]), Fitness::Fit);

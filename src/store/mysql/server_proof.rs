@@ -14,7 +14,7 @@ pub(super) fn is_offered(version: &str) -> bool {
 }
 
 /// Returns the text with which the real server ends the login, if the plugin has one.
-pub(super) fn expected(
+pub(super) fn expected_proof(
     plugin: &AuthPlugin<'_>,
     password: &str,
     challenge: &[u8],

@@ -1,10 +1,10 @@
 //! The settings at the start of each packet, and the end of a session.
 
-use super::group::{Group, GroupNeed};
+use super::group::{GroupMembership, GroupNeed};
 use super::primary::{IS_READ_ONLY, NEEDS_PRIMARY};
 
 /// Number of statements of [`session`].
-pub(super) const SESSION: usize = 2;
+pub(super) const SESSION_STATEMENT_COUNT: usize = 2;
 
 /// Returns the settings that the other statements of a packet rely on. They only
 /// limit waits, undo presets of the server, and fix the character set of results.
@@ -18,14 +18,14 @@ pub(super) const SESSION: usize = 2;
 /// be undone when the connection ends, and turning on `autocommit` would commit it, so it
 /// is rolled back first. Without the comment in front, ProxySQL would answer the ROLLBACK
 /// itself and drop the rest of the packet.
-pub(super) fn session(
+pub(super) fn session_statements(
     lock_wait_seconds: u64,
     idle_seconds: u64,
-    lacks: Lacks,
-    node: Node,
+    lacks: UnsupportedSettings,
+    node: NodeState,
     need: GroupNeed,
     needs_primary: bool,
-) -> [String; SESSION] {
+) -> [String; SESSION_STATEMENT_COUNT] {
     let clock = if lacks.clock {
         ""
     } else {
@@ -34,7 +34,7 @@ pub(super) fn session(
     // A Galera node may be behind the others. It must apply their commits before it
     // answers reads (1), UPDATE and DELETE (2), and INSERT (4). Elsewhere the
     // variable has no effect.
-    let sync = lacks.wsrep.only(", wsrep_sync_wait=7");
+    let sync = lacks.wsrep.wrap_galera_only(", wsrep_sync_wait=7");
 
     let (mut mode, consistency) = lacks.group.settings(need, mode_with_galera_checks(lacks));
     if needs_primary {
@@ -49,22 +49,22 @@ pub(super) fn session(
          wait_timeout={idle_seconds}{sync}{consistency}"
     );
     let undo = match node {
-        Node::Ready => ROLLBACK,
-        Node::Unready => "SET SESSION autocommit=1",
+        NodeState::Ready => ROLLBACK,
+        NodeState::Unready => "SET SESSION autocommit=1",
     };
     [undo.to_owned(), settings]
 }
 
 /// Returns an expression for `sql_mode`. It yields the strict mode, or a mode that does not exist
 /// and so makes the settings fail.
-fn mode_with_galera_checks(lacks: Lacks) -> String {
+fn mode_with_galera_checks(lacks: UnsupportedSettings) -> String {
     let mut mode = "'STRICT_ALL_TABLES'".to_owned();
 
     // A Galera node reads its clock once for a packet, before the packet can reset a preset time.
     // In that case, the settings have to fail. (With --sysdate-is-now there is nothing to compare.)
     if !lacks.clock {
         let is_preset = "@@wsrep_on AND ABS(TIMESTAMPDIFF(SECOND,SYSDATE(),NOW()))>1";
-        let or_is_preset = lacks.wsrep.only(&format!("OR {is_preset}"));
+        let or_is_preset = lacks.wsrep.wrap_galera_only(&format!("OR {is_preset}"));
         mode = format!("IF(0{or_is_preset},'{PRESET_CLOCK}',{mode})");
     }
 
@@ -81,7 +81,7 @@ pub(super) const ROLLBACK: &str = "/* dblock */ ROLLBACK AND NO CHAIN NO RELEASE
 
 /// Whether a server executes more than SET and SHOW.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Node {
+pub(super) enum NodeState {
     /// The server executes all statements, as far as is known.
     Ready,
     /// It is a node that has lost its Galera cluster, and refuses even ROLLBACK.
@@ -97,7 +97,7 @@ pub(super) const OWN_CLOCK: &str = "SET SESSION timestamp=DEFAULT";
 
 /// Settings that a server refuses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Lacks {
+pub(super) struct UnsupportedSettings {
     /// Setting the session's time. On a server that forbids this, no session has a preset time.
     pub(super) clock: bool,
     /// The check of whether the server is read-only.
@@ -105,7 +105,7 @@ pub(super) struct Lacks {
     /// User-level locks that a waiter can check quickly. The greeting shows this for TiDB.
     pub(super) user_locks: bool,
     pub(super) wsrep: Wsrep,
-    pub(super) group: Group,
+    pub(super) group: GroupMembership,
 }
 
 /// Whether a server has the variables of Galera. Naming one that it lacks is an error.
@@ -120,7 +120,7 @@ pub(super) enum Wsrep {
 
 impl Wsrep {
     /// Returns a part of a statement that only servers with the variables read.
-    fn only(self, part: &str) -> String {
+    fn wrap_galera_only(self, part: &str) -> String {
         match self {
             Self::IfMariadb => format!(" /*M!100100 {part} */"),
             Self::Present => format!(" {part}"),
@@ -138,8 +138,8 @@ const MYSQL_WITH_GALERA: &str = "@@version_comment LIKE '%XtraDB Cluster%' \
 pub(super) const HAS_GALERA: &str = "THE_SETTINGS_OF_GALERA";
 
 /// Returns an expression that is null on a Galera node, and `call` elsewhere.
-pub(super) fn unless_galera(call: &str, lacks: Lacks) -> String {
-    let is_on = lacks.wsrep.only("OR @@wsrep_on");
+pub(super) fn unless_galera(call: &str, lacks: UnsupportedSettings) -> String {
+    let is_on = lacks.wsrep.wrap_galera_only("OR @@wsrep_on");
     format!("IF({MYSQL_WITH_GALERA}{is_on},NULL,{call})")
 }
 

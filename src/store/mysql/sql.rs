@@ -36,7 +36,7 @@ pub(super) fn lock_name(prefix: &str, key: &Key) -> String {
 pub(super) fn lock_name_suffix(key: &Key) -> String {
     format!(
         "LEFT(SHA2(CONCAT(CAST(DATABASE() AS BINARY),0x00,{}),256),32)",
-        SQL.text(key.as_str())
+        SQL.text_literal(key.as_str())
     )
 }
 

@@ -9,11 +9,11 @@ use crate::system::clock::{self, Tick};
 
 /// The advice if the server refuses credentials that it accepted earlier, and the source still has
 /// them.
-const UNCHANGED: &str = "this login worked earlier: if the password has changed, update its \
+const UNCHANGED_ADVICE: &str = "this login worked earlier: if the password has changed, update its \
                          file, or set password-command";
 
 /// For this long after the settings were read, a first login does not read them again.
-const FRESH: Duration = Duration::from_secs(1);
+const FRESH_FOR: Duration = Duration::from_secs(1);
 
 /// How long to wait before retrying a refused password. Servers lock an account after a few
 /// failures.
@@ -32,15 +32,15 @@ pub(super) struct Credentials {
 
 impl Credentials {
     /// Returns the credentials in `fields`: the main login first, then any fallback.
-    fn of(fields: &Fields) -> Vec<Self> {
-        let mut all = vec![Self::of_login(fields)];
+    fn all_from_fields(fields: &Fields) -> Vec<Self> {
+        let mut all = vec![Self::from_main_login(fields)];
         if let Some(fallback) = &fields.other_login {
-            all.push(Self::of_login(fallback));
+            all.push(Self::from_main_login(fallback));
         }
         all
     }
 
-    fn of_login(fields: &Fields) -> Self {
+    fn from_main_login(fields: &Fields) -> Self {
         Self {
             user: fields.get(Field::User).map(str::to_owned),
             password: fields
@@ -70,7 +70,7 @@ pub(super) struct Candidates {
 impl Keyring {
     pub(super) fn new(fields: &Fields) -> Self {
         Self {
-            initial: Credentials::of(fields),
+            initial: Credentials::all_from_fields(fields),
             read_at: clock::now(),
             source: fields.login_source.clone(),
             accepted: Arc::default(),
@@ -89,14 +89,14 @@ impl Keyring {
         *accepted = Some(credentials.clone());
     }
 
-    fn is_command(&self) -> bool {
+    fn uses_password_command(&self) -> bool {
         self.source.as_ref().is_some_and(|source| source.is_command)
     }
 
     /// Asks the source, within `limit` if the login is urgent. The last accepted credentials
     /// follow, because a rotation may reach the source before the server.
     pub(super) fn candidates(&self, limit: Option<Duration>) -> Result<Candidates, StoreError> {
-        let is_fresh = self.accepted().is_none() && clock::now() - self.read_at < FRESH;
+        let is_fresh = self.accepted().is_none() && clock::now() - self.read_at < FRESH_FOR;
         let read = match &self.source {
             Some(source) if source.is_command || !is_fresh => Some((source.read)(limit)),
             _ => None,
@@ -116,9 +116,9 @@ impl Keyring {
         read: Option<Result<Fields, StoreError>>,
     ) -> Result<Candidates, StoreError> {
         let accepted = self.accepted();
-        let is_command = self.is_command();
+        let is_command = self.uses_password_command();
         let (mut all, mut remark) = match read {
-            Some(Ok(fields)) => (Credentials::of(&fields), None),
+            Some(Ok(fields)) => (Credentials::all_from_fields(&fields), None),
             Some(Err(error)) if is_command && accepted.is_none() => return Err(error),
             Some(Err(error)) => (Vec::new(), Some(error.to_string())),
             None => (self.initial.clone(), None),
@@ -127,7 +127,7 @@ impl Keyring {
         let earlier = match accepted {
             Some(accepted) => {
                 if all.contains(&accepted) {
-                    remark = Some(UNCHANGED.to_owned());
+                    remark = Some(UNCHANGED_ADVICE.to_owned());
                 }
                 vec![accepted]
             }
@@ -171,15 +171,18 @@ pub(super) enum PasswordStatus {
 }
 
 impl RefusedLogins {
-    pub(super) fn standing(&self, credentials: &Credentials, peer: &Peer) -> PasswordStatus {
+    pub(super) fn password_status(&self, credentials: &Credentials, peer: &Peer) -> PasswordStatus {
         let peer = peer.to_string();
-        let all = self.current();
+        let all = self.lock_recent();
         let (earlier, in_a_row): (Vec<&RefusedLogin>, Vec<&RefusedLogin>) = all
             .iter()
-            .filter(|it| it.peer == peer)
-            .partition(|it| it.has_login_followed);
+            .filter(|refusal| refusal.peer == peer)
+            .partition(|refusal| refusal.has_login_followed);
 
-        if let Some(refusal) = in_a_row.iter().find(|it| it.credentials == *credentials) {
+        if let Some(refusal) = in_a_row
+            .iter()
+            .find(|refusal| refusal.credentials == *credentials)
+        {
             return PasswordStatus::Resting(refusal.text.clone());
         }
         // After this many refusals in a row, even a new password has to wait.
@@ -187,15 +190,18 @@ impl RefusedLogins {
             return PasswordStatus::Resting(refusal.text.clone());
         }
 
-        if earlier.iter().any(|it| it.credentials == *credentials) {
+        if earlier
+            .iter()
+            .any(|refusal| refusal.credentials == *credentials)
+        {
             PasswordStatus::SecondChoice
         } else {
             PasswordStatus::Untried
         }
     }
 
-    pub(super) fn note(&self, credentials: &Credentials, peer: &Peer, text: &str) {
-        self.current().push(RefusedLogin {
+    pub(super) fn note_refusal(&self, credentials: &Credentials, peer: &Peer, text: &str) {
+        self.lock_recent().push(RefusedLogin {
             credentials: credentials.clone(),
             peer: peer.to_string(),
             at: clock::now(),
@@ -207,18 +213,18 @@ impl RefusedLogins {
     /// Notes that a peer has accepted these credentials. Servers count only refusals in a row.
     pub(super) fn note_login(&self, credentials: &Credentials, peer: &Peer) {
         let peer = peer.to_string();
-        let mut all = self.current();
-        all.retain(|it| it.peer != peer || it.credentials != *credentials);
-        for refusal in all.iter_mut().filter(|it| it.peer == peer) {
+        let mut all = self.lock_recent();
+        all.retain(|refusal| refusal.peer != peer || refusal.credentials != *credentials);
+        for refusal in all.iter_mut().filter(|refusal| refusal.peer == peer) {
             refusal.has_login_followed = true;
         }
     }
 
     pub(super) fn forget(&self) {
-        self.current().clear();
+        self.lock_recent().clear();
     }
 
-    fn current(&self) -> MutexGuard<'_, Vec<RefusedLogin>> {
+    fn lock_recent(&self) -> MutexGuard<'_, Vec<RefusedLogin>> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|refusal| clock::now() - refusal.at < REST_AFTER_REFUSAL);
         all

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use super::credentials::{Candidates, PasswordStatus};
-use super::error::{self, Failure, FailureKind};
+use super::error::{self, ConnectFailure, FailureKind};
 use super::server::Server;
 use super::server_address::{Peer, ServerAddress};
 use super::sleeper::Sleeper;
@@ -39,22 +39,22 @@ pub(crate) struct Dial<'a> {
 
 impl Dial<'_> {
     /// Connects in plain text, for a protocol that negotiates TLS.
-    pub(crate) fn open_plain(&self) -> Result<Stream, Failure> {
-        Stream::connect(&self.peer, self.deadline, self.call).map_err(|error| Failure {
-            cause: FailureKind::of(&error),
-            error: error::at_connect(&self.server.address, &error),
+    pub(crate) fn open_plain(&self) -> Result<Stream, ConnectFailure> {
+        Stream::connect(&self.peer, self.deadline, self.call).map_err(|error| ConnectFailure {
+            cause: FailureKind::from_io_error(&error),
+            error: error::connect_error(&self.server.address, &error),
         })
     }
 
     /// Connects, with TLS from the first byte if it is required.
-    pub(crate) fn open(&self) -> Result<Stream, Failure> {
+    pub(crate) fn open(&self) -> Result<Stream, ConnectFailure> {
         let mut stream = self.open_plain()?;
         if self.server.tls.is_required() {
             let client = self
                 .server
                 .tls
-                .client(self.peer.host_name(), false)
-                .map_err(|error| error::at_login(self.server, &error))?;
+                .client_connection(self.peer.host_name(), false)
+                .map_err(|error| error::login_error(self.server, &error))?;
             stream.set_tls(client);
         }
         Ok(stream)
@@ -105,7 +105,7 @@ impl Dialer {
     }
 
     /// Starts the time limit of an operation, which may take several exchanges.
-    pub(crate) fn begin(&mut self, is_holding: bool) {
+    pub(crate) fn begin_operation(&mut self, is_holding: bool) {
         self.is_holding = is_holding;
         self.deadline = clock::now() + self.time_limit(self.limits.call);
     }
@@ -123,7 +123,7 @@ impl Dialer {
     }
 
     /// Returns the index of the host in use, or of the one to try first.
-    pub(crate) fn host(&self) -> usize {
+    pub(crate) fn host_index(&self) -> usize {
         self.host
     }
 
@@ -137,14 +137,14 @@ impl Dialer {
     }
 
     /// Moves on to the next host. A lease has no time to wait twice for one that hangs.
-    pub(crate) fn leave(&mut self) {
-        self.host = (self.host + 1) % self.server.address.count();
+    pub(crate) fn leave_host(&mut self) {
+        self.host = (self.host + 1) % self.server.address.host_count();
     }
 
     /// Leaves a host that accepts no writes.
     pub(crate) fn leave_read_only(&mut self) {
         self.read_only.insert(self.host);
-        self.leave();
+        self.leave_host();
     }
 
     /// Makes the next connection begin with this host.
@@ -158,9 +158,9 @@ impl Dialer {
     }
 
     /// Leaves a host whose connection broke, and returns the error.
-    pub(crate) fn lost(&mut self, error: &io::Error) -> StoreError {
-        self.leave();
-        error::lost(&self.server, error)
+    pub(crate) fn leave_broken_host(&mut self, error: &io::Error) -> StoreError {
+        self.leave_host();
+        error::connection_lost(&self.server, error)
     }
 
     /// Leaves a host, and returns what its error means for the server as a whole. The server
@@ -169,8 +169,8 @@ impl Dialer {
     /// replica's.
     pub(crate) fn fail_over(&mut self, error: StoreError) -> StoreError {
         let host = self.host;
-        let count = self.server.address.count();
-        self.leave();
+        let count = self.server.address.host_count();
+        self.leave_host();
 
         if let StoreError::Transient(text) = &error {
             self.writer_error = Some(text.clone());
@@ -192,7 +192,7 @@ impl Dialer {
     }
 
     /// Ends a failover: the current host works.
-    pub(crate) fn succeeded(&mut self) {
+    pub(crate) fn note_success(&mut self) {
         self.read_only.clear();
         self.writer_error = None;
         self.failed_hosts.clear();
@@ -216,7 +216,7 @@ impl Dialer {
         if is_cancelled {
             return Ok(None);
         }
-        result.map_err(|error| self.lost(&error))
+        result.map_err(|error| self.leave_broken_host(&error))
     }
 
     pub(crate) fn canceller(&self) -> Box<dyn Canceller> {
@@ -225,10 +225,10 @@ impl Dialer {
 
     /// Returns a connection for the current operation: `kept`, unless the server has closed it,
     /// as it does with idle ones.
-    pub(crate) fn resume<C: AsMut<Stream>>(
+    pub(crate) fn reuse_or_connect<C: AsMut<Stream>>(
         &mut self,
         mut kept: Option<C>,
-        log_in: impl Fn(&Dial<'_>) -> Result<C, Failure>,
+        log_in: impl Fn(&Dial<'_>) -> Result<C, ConnectFailure>,
     ) -> Result<C> {
         let mut connection = match kept.take_if(|kept| !kept.as_mut().is_closed()) {
             Some(open) => open,
@@ -244,7 +244,7 @@ impl Dialer {
     /// These are retried. The holder of a lease also retries a server that is full.
     pub(crate) fn connect<T>(
         &mut self,
-        log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
+        log_in: impl Fn(&Dial<'_>) -> Result<T, ConnectFailure>,
     ) -> Result<T> {
         if self.peek_deadline.is_some() {
             return Err(StoreError::Unreachable(format!(
@@ -275,7 +275,7 @@ impl Dialer {
     fn connect_with<T>(
         &mut self,
         candidates: &Candidates,
-        log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
+        log_in: impl Fn(&Dial<'_>) -> Result<T, ConnectFailure>,
     ) -> Result<T> {
         let begun = clock::now();
         let end = if self.is_holding {
@@ -303,7 +303,7 @@ impl Dialer {
         let (connection, peer, host) = loop {
             failed_hosts.clear();
             let reached = self.try_hosts(end - begun, end, &mut failed_hosts, log_in_to_peer);
-            let Failure { error, cause } = match reached {
+            let ConnectFailure { error, cause } = match reached {
                 Ok(reached) => break reached,
                 Err(failure) => failure,
             };
@@ -341,25 +341,27 @@ impl Dialer {
         &self,
         candidates: &Candidates,
         peer: &Peer,
-        log_in: impl Fn(&Server) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+        log_in: impl Fn(&Server) -> Result<T, ConnectFailure>,
+    ) -> Result<T, ConnectFailure> {
         let refusals = &self.server.refusals;
         let mut order = Vec::from_iter(&candidates.all);
-        order.sort_by_key(|it| refusals.standing(it, peer) == PasswordStatus::SecondChoice);
+        order.sort_by_key(|credentials| {
+            refusals.password_status(credentials, peer) == PasswordStatus::SecondChoice
+        });
 
         let mut first_refusal = None;
         for credentials in order {
-            if let PasswordStatus::Resting(text) = refusals.standing(credentials, peer) {
+            if let PasswordStatus::Resting(text) = refusals.password_status(credentials, peer) {
                 first_refusal.get_or_insert(text);
                 continue;
             }
 
-            match log_in(&self.server.with(credentials)) {
-                Err(Failure {
+            match log_in(&self.server.with_credentials(credentials)) {
+                Err(ConnectFailure {
                     error: StoreError::Denied(text),
                     cause: FailureKind::Other,
                 }) => {
-                    refusals.note(credentials, peer, &text);
+                    refusals.note_refusal(credentials, peer, &text);
                     first_refusal.get_or_insert(text);
                 }
                 Err(failure) => return Err(failure),
@@ -385,8 +387,8 @@ impl Dialer {
         limit: Duration,
         end: Tick,
         failed_hosts: &mut BTreeMap<usize, StoreError>,
-        log_in: impl Fn(Peer, usize, Tick, Duration) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+        log_in: impl Fn(Peer, usize, Tick, Duration) -> Result<T, ConnectFailure>,
+    ) -> Result<T, ConnectFailure> {
         let server = &self.server.address;
         let call = self.limits.call;
         let hosts = match server {
@@ -396,7 +398,10 @@ impl Dialer {
             ServerAddress::Hosts(hosts) => hosts,
         };
 
-        let mut last = Failure::from(error::at_connect(server, &io::ErrorKind::TimedOut.into()));
+        let mut last = ConnectFailure::from(error::connect_error(
+            server,
+            &io::ErrorKind::TimedOut.into(),
+        ));
         let mut refusals = Vec::new();
         let mut replicas = BTreeSet::new();
         for offset in 0..hosts.len() {
@@ -404,16 +409,16 @@ impl Dialer {
             let later_hosts = hosts.len() - offset - 1;
             let host = &hosts[index];
 
-            let addresses = match look_up(host, share_of_time(end, later_hosts)) {
+            let addresses = match resolve_host(host, share_of_time(end, later_hosts)) {
                 Ok(addresses) => addresses,
                 Err(error) => {
-                    last.error = error::at_look_up(&host.name, &error);
+                    last.error = error::resolve_error(&host.name, &error);
                     failed_hosts.insert(index, last.error.clone());
                     continue;
                 }
             };
 
-            let mut refusal: Option<Failure> = None;
+            let mut refusal: Option<ConnectFailure> = None;
             for (tried, address) in addresses.iter().enumerate() {
                 let later_addresses = addresses.len() - tried - 1;
                 let share = share_of_time(end, later_addresses + later_hosts);
@@ -453,17 +458,21 @@ impl Dialer {
             && !replicas.is_empty()
             && !failed_hosts.is_empty()
         {
-            *text = error::without_primary(&self.server, &replicas, failed_hosts);
+            *text = error::no_primary_message(&self.server, &replicas, failed_hosts);
         }
         Err(failure)
     }
 
     /// Returns the failure to report when no host has let dblock in. `refusals` has one for each
     /// host that would refuse again, and `last` is the latest failure that is worth a retry.
-    fn overall_failure(&self, refusals: Vec<Failure>, mut last: Failure) -> Failure {
-        let all_hosts_refuse = refusals.len() == self.server.address.count();
+    fn overall_failure(
+        &self,
+        refusals: Vec<ConnectFailure>,
+        mut last: ConnectFailure,
+    ) -> ConnectFailure {
+        let all_hosts_refuse = refusals.len() == self.server.address.host_count();
         // A refused login says more than a standby or a port without TLS.
-        let is_mismatch = |failure: &Failure| {
+        let is_mismatch = |failure: &ConnectFailure| {
             matches!(failure.cause, FailureKind::Mismatch | FailureKind::Replica)
         };
         let Some(refusal) = refusals.into_iter().min_by_key(is_mismatch) else {
@@ -497,7 +506,7 @@ fn share_of_time(end: Tick, later_attempts: usize) -> Duration {
 }
 
 /// Resolves a name on a thread that is abandoned after `limit`.
-fn look_up(host: &Host, limit: Duration) -> io::Result<Vec<SocketAddr>> {
+fn resolve_host(host: &Host, limit: Duration) -> io::Result<Vec<SocketAddr>> {
     if let Ok(address) = host.name.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, host.port)]);
     }
@@ -542,7 +551,7 @@ mod tests {
         dialer.fail_over(StoreError::Transient("locked".into()));
         let error = dialer.fail_over(replica());
         assert!(matches!(error, StoreError::Transient(text) if text == "locked"));
-        dialer.succeeded();
+        dialer.note_success();
         assert!(dialer.fail_over(replica()).is_retryable());
         assert!(!dialer.fail_over(replica()).is_retryable());
     }
@@ -551,7 +560,7 @@ mod tests {
     fn mismatch_is_permanent_only_if_all_hosts_have_it() {
         let is_retryable = |hosts: [&str; 2]| {
             let reached = two_hosts().connect(|dial| match hosts[dial.host] {
-                "plain" => Err(Failure {
+                "plain" => Err(ConnectFailure {
                     error: StoreError::Denied(String::new()),
                     cause: FailureKind::Mismatch,
                 }),
@@ -569,7 +578,7 @@ mod tests {
     fn a_refused_login_is_repeated_at_once_only_on_request() {
         let mut dialer = two_hosts();
         let logins = std::cell::Cell::new(0);
-        let refuse = |_: &Dial<'_>| -> Result<(), Failure> {
+        let refuse = |_: &Dial<'_>| -> Result<(), ConnectFailure> {
             logins.set(logins.get() + 1);
             Err(StoreError::Denied("wrong".into()).into())
         };
@@ -577,7 +586,7 @@ mod tests {
             if is_last_try {
                 dialer.server.forget_refusals();
             }
-            dialer.begin(true);
+            dialer.begin_operation(true);
             let error = dialer.connect(refuse).expect_err("a refusal");
             assert_eq!((&*error.to_string(), logins.get()), ("wrong", expected));
         }
@@ -621,7 +630,7 @@ mod tests {
     #[test]
     fn refusal_by_one_host_does_not_rule_out_others() {
         let mut dialer = two_hosts();
-        dialer.begin(true);
+        dialer.begin_operation(true);
         let mut is_retryable = |hosts: [&str; 2]| {
             dialer.server.forget_refusals();
             let reached = dialer.connect(|dial| match hosts[dial.host] {

@@ -12,7 +12,7 @@ use crate::store::tls::{TlsFault, explain, is_mismatch};
 use crate::system::errors;
 
 /// A failed attempt to connect.
-pub(crate) struct Failure {
+pub(crate) struct ConnectFailure {
     pub(crate) error: StoreError,
     pub(crate) cause: FailureKind,
 }
@@ -32,7 +32,7 @@ pub(crate) enum FailureKind {
 }
 
 impl FailureKind {
-    pub(crate) fn of(error: &io::Error) -> Self {
+    pub(crate) fn from_io_error(error: &io::Error) -> Self {
         match error.kind() {
             ErrorKind::ConnectionReset => Self::ConnectionReset,
             _ if is_mismatch(error) => Self::Mismatch,
@@ -41,14 +41,14 @@ impl FailureKind {
     }
 }
 
-impl Failure {
+impl ConnectFailure {
     /// Returns whether the same host may accept a later attempt.
     pub(super) fn is_retryable(&self) -> bool {
         self.error.is_retryable() && self.cause != FailureKind::Mismatch
     }
 }
 
-impl From<StoreError> for Failure {
+impl From<StoreError> for ConnectFailure {
     fn from(error: StoreError) -> Self {
         Self {
             error,
@@ -71,7 +71,7 @@ pub(crate) fn is_timeout(error: &io::Error) -> bool {
 }
 
 /// Returns the error for a connection that broke during an exchange.
-pub(crate) fn lost(server: &impl Display, error: &io::Error) -> StoreError {
+pub(crate) fn connection_lost(server: &impl Display, error: &io::Error) -> StoreError {
     Unavailable(if is_timeout(error) {
         format!("no answer from {server} in time")
     } else {
@@ -80,7 +80,7 @@ pub(crate) fn lost(server: &impl Display, error: &io::Error) -> StoreError {
 }
 
 /// Returns the error for a connection that broke during the login.
-pub(crate) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
+pub(crate) fn login_error(server: &impl Display, error: &io::Error) -> StoreError {
     let why = describe(error);
     let tls = format!("cannot use TLS with {server}: {why}");
     match explain(error) {
@@ -98,7 +98,7 @@ pub(crate) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
 }
 
 /// Returns the error for a connection that could not be made.
-pub(super) fn at_connect(address: &ServerAddress, error: &io::Error) -> StoreError {
+pub(super) fn connect_error(address: &ServerAddress, error: &io::Error) -> StoreError {
     use ErrorKind::{InvalidFilename, NotADirectory, NotFound, PermissionDenied};
     let why = match (address, error.kind()) {
         (ServerAddress::Socket(_), PermissionDenied | NotADirectory | InvalidFilename) => {
@@ -118,12 +118,12 @@ pub(super) fn at_connect(address: &ServerAddress, error: &io::Error) -> StoreErr
 
 /// Says which hosts are replicas, and what is wrong with each of the others. Hosts are given by their
 /// indexes in the URL.
-pub(crate) fn without_primary(
+pub(crate) fn no_primary_message(
     server: &Server,
     replicas: &BTreeSet<usize>,
     failures: &BTreeMap<usize, StoreError>,
 ) -> String {
-    let name = |host: &usize| server.only(*host).to_string();
+    let name = |host: &usize| server.with_only_host(*host).to_string();
     let replicas = Vec::from_iter(replicas.iter().map(name));
     let mut text = match &replicas[..] {
         [one] => format!("{one} is read-only"),
@@ -144,7 +144,7 @@ pub(crate) fn without_primary(
 
 /// Returns the error for a name that does not resolve. That may be temporary: a container's
 /// name disappears while it restarts.
-pub(super) fn at_look_up(name: &str, error: &io::Error) -> StoreError {
+pub(super) fn resolve_error(name: &str, error: &io::Error) -> StoreError {
     let why = match error.raw_os_error() {
         Some(_) => errors::describe(error),
         None if is_timeout(error) => "no answer in time; check the name servers".to_owned(),
@@ -192,8 +192,8 @@ mod tests {
     #[test]
     fn errors_give_advice_and_are_classified() {
         let socket =
-            |number: Errno| at_connect(&ServerAddress::Socket("/s".into()), &number.into());
-        let tls = |error: Error| at_login(&"h", &io::Error::new(ErrorKind::InvalidData, error));
+            |number: Errno| connect_error(&ServerAddress::Socket("/s".into()), &number.into());
+        let tls = |error: Error| login_error(&"h", &io::Error::new(ErrorKind::InvalidData, error));
         let alert = |alert| tls(Error::AlertReceived(alert));
         for (error, is_retryable, words) in [
             (socket(Errno::ENOENT), true, "server is running"),
@@ -212,7 +212,11 @@ mod tests {
                 "ssl-key",
             ),
             (alert(AlertDescription::InternalError), true, "log"),
-            (at_login(&"h", &Errno::ECONNRESET.into()), true, "uses TLS"),
+            (
+                login_error(&"h", &Errno::ECONNRESET.into()),
+                true,
+                "uses TLS",
+            ),
         ] {
             assert_eq!(error.is_retryable(), is_retryable, "{error}");
             assert!(error.to_string().contains(words), "{error}");

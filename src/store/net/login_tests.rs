@@ -159,13 +159,13 @@ fn after_three_refusals_even_a_new_password_has_to_wait() {
 
     for password in ["first", "second", "third"] {
         assert_eq!(
-            refusals.standing(&with(password), &peer),
+            refusals.password_status(&with(password), &peer),
             PasswordStatus::Untried
         );
-        refusals.note(&with(password), &peer, "wrong");
+        refusals.note_refusal(&with(password), &peer, "wrong");
     }
     assert_eq!(
-        refusals.standing(&with("fourth"), &peer),
+        refusals.password_status(&with("fourth"), &peer),
         PasswordStatus::Resting("wrong".into())
     );
 }

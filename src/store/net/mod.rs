@@ -23,11 +23,13 @@ mod stream;
 mod url;
 
 pub(super) use dialer::{Dial, Dialer, has_room};
-pub(super) use error::{Failure, FailureKind, at_login, is_timeout, lost, without_primary};
+pub(super) use error::{
+    ConnectFailure, FailureKind, connection_lost, is_timeout, login_error, no_primary_message,
+};
 pub(super) use server::{Server, ServerEndpoint, SqlAccess};
 pub(super) use server_address::{Peer, ServerAddress};
 pub(super) use stream::Stream;
 pub(super) use url::{
-    TLS_PARAMETERS, UrlSyntax, decode, numbered_pairs, parse_pair, parse_port, split_checked,
-    unknown_parameter,
+    TLS_PARAMETERS, UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode,
+    split_checked, unknown_parameter,
 };

@@ -57,7 +57,7 @@ impl Server {
         })
     }
 
-    pub(super) fn with(&self, credentials: &Credentials) -> Self {
+    pub(super) fn with_credentials(&self, credentials: &Credentials) -> Self {
         let user = credentials.user.clone().filter(|user| !user.is_empty());
         Self {
             // The store may have filled in a default.
@@ -69,9 +69,9 @@ impl Server {
     }
 
     /// Returns the same server with the credentials of its last successful login, if any.
-    pub(crate) fn as_last_accepted(&self) -> Self {
+    pub(crate) fn with_accepted_credentials(&self) -> Self {
         match self.keyring.accepted() {
-            Some(credentials) => self.with(&credentials),
+            Some(credentials) => self.with_credentials(&credentials),
             None => self.clone(),
         }
     }
@@ -99,7 +99,7 @@ impl Server {
     }
 
     /// Returns the same server with only one of its hosts.
-    pub(crate) fn only(&self, host: usize) -> Self {
+    pub(crate) fn with_only_host(&self, host: usize) -> Self {
         let mut server = self.clone();
         if let ServerAddress::Hosts(hosts) = &mut server.address {
             *hosts = vec![hosts.swap_remove(host)];
@@ -202,7 +202,7 @@ impl Endpoint for ServerEndpoint {
         let mut endpoints: Vec<(String, Box<dyn Endpoint>)> = Vec::new();
         for host in 0..hosts.len() {
             let mut endpoint = self.clone();
-            endpoint.server = self.server.only(host);
+            endpoint.server = self.server.with_only_host(host);
             endpoint.server.is_examined = true;
             endpoints.push((endpoint.server.to_string(), Box::new(endpoint)));
         }

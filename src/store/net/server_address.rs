@@ -30,12 +30,12 @@ impl ServerAddress {
     /// the Unix socket if its path is known, unless `protocol` says otherwise. `needs_tcp` is
     /// for TLS with a server that has none on its socket.
     pub(crate) fn new(fields: &Fields, needs_tcp: bool, url: &UrlSyntax) -> Result<Self, UrlError> {
-        let host = fields.filled(Field::Host);
-        let socket = fields.filled(Field::Socket);
+        let host = fields.non_empty(Field::Host);
+        let socket = fields.non_empty(Field::Socket);
         let protocol = fields.get(Field::Protocol).map(str::to_ascii_lowercase);
         let is_local = host.is_none_or(|host| host == "localhost");
 
-        let wrong = |field, why: &str| Err(fields.wrong(field, &why));
+        let wrong = |field, why: &str| Err(fields.invalid_value(field, &why));
         match (protocol.as_deref(), socket) {
             (Some("socket"), None) => wrong(Field::Protocol, "the socket path is missing"),
             (Some("socket"), _) if needs_tcp => wrong(
@@ -43,32 +43,35 @@ impl ServerAddress {
                 "this store has no TLS on a Unix socket, which needs none: set \
                  ssl-mode=preferred, or connect to a host",
             ),
-            (Some("socket"), Some(path)) => Self::socket(fields, path),
-            (None, Some(path)) if is_local && !needs_tcp => Self::socket(fields, path),
+            (Some("socket"), Some(path)) => Self::from_socket_path(fields, path),
+            (None, Some(path)) if is_local && !needs_tcp => Self::from_socket_path(fields, path),
             (None, None) if host.is_none() && fields.get(Field::Port).is_none() => {
-                Err(url.missing(Field::Host))
+                Err(url.missing_field_error(Field::Host))
             }
-            (None | Some("tcp"), _) => Self::hosts(fields, host.unwrap_or("localhost"), url.port),
+            (None | Some("tcp"), _) => {
+                Self::from_host_list(fields, host.unwrap_or("localhost"), url.port)
+            }
             _ => wrong(Field::Protocol, "must be tcp or socket"),
         }
     }
 
-    fn socket(fields: &Fields, path: &str) -> Result<Self, UrlError> {
+    fn from_socket_path(fields: &Fields, path: &str) -> Result<Self, UrlError> {
         let length = path.len();
         if length > SOCKET_MAX {
             let why = format!(
                 "the path has {length} bytes, and a Unix socket allows {SOCKET_MAX}: create a \
                  symbolic link to its directory"
             );
-            return Err(fields.wrong(Field::Socket, &why));
+            return Err(fields.invalid_value(Field::Socket, &why));
         }
         Ok(Self::Socket(path.to_owned()))
     }
 
-    fn hosts(fields: &Fields, list: &str, default_port: u16) -> Result<Self, UrlError> {
+    fn from_host_list(fields: &Fields, list: &str, default_port: u16) -> Result<Self, UrlError> {
         let port = match fields.get(Field::Port) {
-            Some(digits) => parse_port(digits)
-                .ok_or_else(|| fields.wrong(Field::Port, &"not a number from 1 to 65535"))?,
+            Some(digits) => parse_port(digits).ok_or_else(|| {
+                fields.invalid_value(Field::Port, &"not a number from 1 to 65535")
+            })?,
             None => default_port,
         };
 
@@ -79,11 +82,11 @@ impl ServerAddress {
         };
         hosts
             .map(Self::Hosts)
-            .map_err(|why| fields.wrong(Field::Host, &why))
+            .map_err(|why| fields.invalid_value(Field::Host, &why))
     }
 
     /// Returns the number of hosts to choose from.
-    pub(crate) fn count(&self) -> usize {
+    pub(crate) fn host_count(&self) -> usize {
         match self {
             Self::Socket(_) => 1,
             Self::Hosts(hosts) => hosts.len(),

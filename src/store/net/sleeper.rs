@@ -27,7 +27,7 @@ impl Sleeper {
         state.socket = if state.is_cancelled {
             None
         } else {
-            stream.handle().ok()
+            stream.clone_socket().ok()
         };
         state.socket.is_some()
     }

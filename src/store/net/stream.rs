@@ -38,9 +38,11 @@ impl Stream {
     /// acknowledged within `call`, so that no statement arrives much later.
     pub(crate) fn connect(peer: &Peer, deadline: Tick, call: Duration) -> io::Result<Self> {
         let inner = match peer {
-            Peer::Socket(path) => before(deadline, |left| connect_unix(path, left))?,
+            Peer::Socket(path) => call_before_deadline(deadline, |left| connect_unix(path, left))?,
             Peer::Address(_, address) => {
-                let socket = before(deadline, |left| TcpStream::connect_timeout(address, left))?;
+                let socket = call_before_deadline(deadline, |left| {
+                    TcpStream::connect_timeout(address, left)
+                })?;
                 socket.set_nodelay(true)?;
                 let call = u32::try_from(call.as_millis()).unwrap_or(u32::MAX);
                 setsockopt(&socket, sockopt::TcpUserTimeout, &call)?;
@@ -91,7 +93,7 @@ impl Stream {
     }
 
     /// Returns another handle of the socket, with which a thread can close it.
-    pub(crate) fn handle(&self) -> io::Result<TcpStream> {
+    pub(crate) fn clone_socket(&self) -> io::Result<TcpStream> {
         self.socket.inner.try_clone()
     }
 
@@ -128,7 +130,10 @@ fn connect_unix(path: &str, limit: Duration) -> io::Result<TcpStream> {
 
 /// Makes a call with the time that is left, and again if it is interrupted. The kernel
 /// restarts no call on a socket with a timeout, not even after a mere pause (signal(7)).
-fn before<T>(deadline: Tick, mut call: impl FnMut(Duration) -> io::Result<T>) -> io::Result<T> {
+fn call_before_deadline<T>(
+    deadline: Tick,
+    mut call: impl FnMut(Duration) -> io::Result<T>,
+) -> io::Result<T> {
     loop {
         let left = deadline - clock::now();
         if left.is_zero() {
@@ -154,7 +159,7 @@ impl Socket {
 
 impl Read for Socket {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let length = before(self.deadline, |left| {
+        let length = call_before_deadline(self.deadline, |left| {
             self.inner.set_read_timeout(Some(left))?;
             self.inner.read(into)
         })?;
@@ -169,7 +174,7 @@ impl Read for Socket {
 
 impl Write for Socket {
     fn write(&mut self, from: &[u8]) -> io::Result<usize> {
-        before(self.deadline, |left| {
+        call_before_deadline(self.deadline, |left| {
             self.inner.set_write_timeout(Some(left))?;
             self.inner.write(from)
         })
@@ -224,9 +229,12 @@ mod tests {
         let interrupted = || Err(io::Error::from(Errno::EINTR));
         let after = |millis| clock::now() + Duration::from_millis(millis);
         let mut results = vec![Ok(7), interrupted(), interrupted()];
-        let result = before(after(60_000), |_| results.pop().expect("a result"));
+        let result = call_before_deadline(after(60_000), |_| results.pop().expect("a result"));
         assert_eq!(result.ok(), Some(7));
-        assert!(before(after(5), |_| interrupted()).is_err_and(|error| is_timeout(&error)));
+        assert!(
+            call_before_deadline(after(5), |_| interrupted())
+                .is_err_and(|error| is_timeout(&error))
+        );
     }
 
     #[test]

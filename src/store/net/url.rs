@@ -11,7 +11,7 @@ use percent_encoding::percent_decode_str;
 use crate::store::phrases::SET_PASSWORD;
 use crate::store::tls::TlsMode;
 use crate::store::{Field, Secret, UrlError, UrlFields};
-use crate::url::{UrlParts, normalise, password_in_parameter};
+use crate::url::{UrlParts, normalise_parameter_name, password_in_parameter};
 
 pub(crate) const TLS_PARAMETERS: &[Field] =
     &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
@@ -31,7 +31,7 @@ impl UrlSyntax {
         self.parse(rest).map_err(UrlError::new)
     }
 
-    pub(crate) fn missing(&self, field: Field) -> UrlError {
+    pub(crate) fn missing_field_error(&self, field: Field) -> UrlError {
         UrlError::new(format!(
             "the {} is missing: expected {}",
             field.name(),
@@ -41,41 +41,43 @@ impl UrlSyntax {
 
     fn parse(&self, rest: &str) -> Result<UrlFields, String> {
         let parts = split_checked(rest)?;
-        let mut fields = self.before_query(parts)?;
+        let mut fields = self.parse_before_query(parts)?;
         self.add_parameters(parts.query, &mut fields)?;
 
         for (field, text) in &fields {
             // All other fields appear in messages.
             if *field != Field::Password {
-                Secret::reject_in(text)?;
+                Secret::reject_embedded_password(text)?;
             }
         }
         Ok(fields)
     }
 
     /// Returns the fields in the login, the hosts and the path.
-    fn before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, String> {
+    fn parse_before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, String> {
         let hosts = parse_hosts(parts.hosts, self.port)?;
         // A URL is taken literally: without a port it means the default port, whatever other
         // sources say. Only `localhost` may still turn out to be a socket.
-        let list = match decode(parts.hosts)? {
+        let list = match percent_decode(parts.hosts)? {
             local if local == "localhost" => local,
             _ => Host::join(&hosts, ","),
         };
 
         let database = parts.relative_path();
         if database.contains('/') {
-            return Err(hint("the database name must not contain an unencoded '/'"));
+            return Err(with_password_hint(
+                "the database name must not contain an unencoded '/'",
+            ));
         }
 
         let mut fields = vec![
             (Field::Host, list),
-            (Field::User, decode(parts.user())?),
-            (Field::Database, decode(database)?),
+            (Field::User, percent_decode(parts.user())?),
+            (Field::Database, percent_decode(database)?),
         ];
         fields.retain(|(_, text)| !text.is_empty());
         if let Some(password) = parts.password() {
-            fields.push((Field::Password, decode(password)?));
+            fields.push((Field::Password, percent_decode(password)?));
         }
         Ok(fields)
     }
@@ -88,7 +90,8 @@ impl UrlSyntax {
         }
 
         for (place, (name, value)) in pairs {
-            let Some(field) = self.parameter(&name, || unknown_parameter(query, place))? else {
+            let Some(field) = self.parameter_field(&name, || unknown_parameter(query, place))?
+            else {
                 continue;
             };
 
@@ -105,7 +108,7 @@ impl UrlSyntax {
                 fields.push((Field::Protocol, "socket".to_owned()));
             }
             if field == Field::SslMode {
-                TlsMode::named(&value)?;
+                TlsMode::from_name(&value)?;
             }
             fields.push((field, value));
         }
@@ -114,8 +117,12 @@ impl UrlSyntax {
 
     /// Returns the field of a parameter, also under other clients' names for it, or `None` if it
     /// only concerns an application's data.
-    fn parameter(&self, name: &str, unknown: impl Fn() -> String) -> Result<Option<Field>, String> {
-        let name = normalise(name);
+    fn parameter_field(
+        &self,
+        name: &str,
+        unknown: impl Fn() -> String,
+    ) -> Result<Option<Field>, String> {
+        let name = normalise_parameter_name(name);
         let name = match name.as_str() {
             "user" | "username" => return Ok(Some(Field::User)),
             "password" => return Ok(Some(Field::Password)),
@@ -140,7 +147,10 @@ impl UrlSyntax {
         };
 
         let supported: Vec<_> = self.parameters.iter().map(|field| field.name()).collect();
-        match supported.iter().find(|known| normalise(known) == name) {
+        match supported
+            .iter()
+            .find(|known| normalise_parameter_name(known) == name)
+        {
             Some(known) => Ok(Field::named(known)),
             None => Err(format!(
                 "{}; supported are {}",
@@ -157,20 +167,22 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     let rest = rest
         .strip_prefix("//")
         .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
-    let parts = UrlParts::of(rest);
+    let parts = UrlParts::parse(rest);
     let UrlParts {
         login, hosts, path, ..
     } = parts;
 
     // ZooKeeper's paths arrive with their slashes encoded.
     let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
-    let is_parameter = |part| Field::named(name_in(part)).is_some();
+    let is_parameter = |part| Field::named(parameter_name(part)).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
-        &hint("it contains a control character such as a tab or line ending, or ends with a space")
+        &with_password_hint(
+            "it contains a control character such as a tab or line ending, or ends with a space",
+        )
     } else if rest.contains('#') {
-        &hint("a URL must not contain '#'")
+        &with_password_hint("a URL must not contain '#'")
     } else if login.is_empty() && hosts.contains(':') && path.contains('@') {
-        &hint("an '@' after the first '/' may end a password or belong to the path")
+        &with_password_hint("an '@' after the first '/' may end a password or belong to the path")
     } else if hosts.ends_with(')') {
         "write HOST:PORT without tcp(…) around it"
     } else if path.split([',', ';']).skip(1).any(is_host) {
@@ -194,7 +206,7 @@ pub(crate) fn numbered_pairs(query: &str) -> impl Iterator<Item = (usize, &str)>
 
 /// Names the parameter at this place of a query, by its position if it may be part of a password.
 pub(crate) fn unknown_parameter(query: &str, place: usize) -> String {
-    let name = name_in(query.split('&').nth(place).unwrap_or_default());
+    let name = parameter_name(query.split('&').nth(place).unwrap_or_default());
     let is_word = name
         .chars()
         .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
@@ -211,9 +223,13 @@ pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), String> {
     let (name, value) = match pair.split_once('=') {
         Some(parts) => parts,
         None if Field::named(pair).is_some_and(Field::is_switch) => (pair, "1"),
-        None => return Err(hint("each parameter after '?' must be NAME=VALUE")),
+        None => {
+            return Err(with_password_hint(
+                "each parameter after '?' must be NAME=VALUE",
+            ));
+        }
     };
-    Ok((decode(name)?, decode(value)?))
+    Ok((percent_decode(name)?, percent_decode(value)?))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -240,10 +256,10 @@ impl Host {
             _ => after
                 .strip_prefix(':')
                 .and_then(parse_port)
-                .ok_or_else(|| hint("the port is not a number from 1 to 65535"))?,
+                .ok_or_else(|| with_password_hint("the port is not a number from 1 to 65535"))?,
         };
 
-        let name = decode(encoded_name)?;
+        let name = percent_decode(encoded_name)?;
         if name.is_empty() {
             return Err("a host name is missing".into());
         }
@@ -267,7 +283,7 @@ impl Host {
 
         if text.matches(':').count() > 1 {
             let why = "more than one ':' after the host; write an IPv6 address in '[…]'";
-            return Err(hint(why));
+            return Err(with_password_hint(why));
         }
         Ok(text.split_at(text.find(':').unwrap_or(text.len())))
     }
@@ -295,18 +311,18 @@ pub(crate) fn parse_port(digits: &str) -> Option<u16> {
     Some(port)
 }
 
-fn name_in(pair: &str) -> &str {
+fn parameter_name(pair: &str) -> &str {
     pair.split_once('=').map_or(pair, |(name, _)| name)
 }
 
 /// Decodes `%XX`. Any other `%` stands for itself, as in the URLs of other MySQL programs.
-pub(crate) fn decode(text: &str) -> Result<String, &'static str> {
+pub(crate) fn percent_decode(text: &str) -> Result<String, &'static str> {
     String::from_utf8(percent_decode_str(text).collect())
         .map_err(|_| "the percent-encoded bytes are not UTF-8")
 }
 
 /// Adds advice to a syntax error that a password may have caused.
-fn hint(problem: &str) -> String {
+fn with_password_hint(problem: &str) -> String {
     format!(
         "{problem}; percent-encode special characters in the password (@ as %40, / as %2F, # as \
          %23, ? as %3F), or {SET_PASSWORD}"

@@ -17,7 +17,7 @@ use crate::system::clock;
 
 /// The connections in use and their limit, for the server, the database and the role. Needs no
 /// privilege.
-const ROOM: &str = "\
+const SELECT_CONNECTION_USAGE: &str = "\
     SELECT sum(numbackends) AS used, current_setting('max_connections')::int AS most \
     FROM pg_stat_database \
     UNION ALL SELECT pg_stat_get_db_numbackends(oid), datconnlimit FROM pg_database \
@@ -74,7 +74,7 @@ impl ReconnectingClient {
 
     /// Connects ahead of the first call. That call returns any error, so that a wrong password
     /// is not tried twice and a silent server is not waited for twice.
-    pub(super) fn prepare(&mut self) {
+    pub(super) fn connect_early(&mut self) {
         match self.take_connection() {
             Ok(open) => self.open = Some(open),
             Err(error) => self.early_error = Some(error),
@@ -122,7 +122,9 @@ impl ReconnectingClient {
     /// Returns whether the server has room for an idle connection. Behind a pool, the server's
     /// numbers are irrelevant.
     pub(super) fn has_room(&mut self) -> Result<bool> {
-        let limits = self.ask_if_possible(ROOM)?.unwrap_or_default();
+        let limits = self
+            .ask_if_possible(SELECT_CONNECTION_USAGE)?
+            .unwrap_or_default();
         let is_any_crowded = limits
             .read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)))?
             .contains(&false);
@@ -131,7 +133,7 @@ impl ReconnectingClient {
 
     /// Closes a lease's connection until its next renewal if the server has little room. This is
     /// decided once: a server that fills up is the worst moment to give up a connection.
-    pub(super) fn rest(&mut self) {
+    pub(super) fn disconnect_if_crowded(&mut self) {
         if self.open.is_none() || !self.dialer.may_disconnect() {
             return;
         }
@@ -164,7 +166,7 @@ impl ReconnectingClient {
         open.stream.set_deadline(clock::now() + limit);
         let outcome = self
             .dialer
-            .sleep(&mut open, |open| Ok(open.notification()))?;
+            .sleep(&mut open, |open| Ok(open.await_notification()))?;
         match outcome {
             Some(Ok(())) => self.open = Some(open),
             Some(Err(Fault::Io(error))) if net::is_timeout(&error) => self.open = Some(open),
@@ -187,7 +189,7 @@ impl ReconnectingClient {
         }
 
         self.is_pooled = None;
-        self.dialer.begin(self.dialer.is_holding);
+        self.dialer.begin_operation(self.dialer.is_holding);
         let open = self
             .dialer
             .connect(|dial| login::connect(&self.database, dial))?;
@@ -200,8 +202,11 @@ impl ReconnectingClient {
     /// Gives up the connection and its host if the fault calls for it. A single host's name may
     /// lead to the new primary next time.
     fn recover(&mut self, fault: &Fault, progress: Progress) -> StoreError {
-        let host = self.database.server.only(self.dialer.host());
-        let mut error = fault.in_exchange(&host, progress == Progress::BeforeCommit);
+        let host = self
+            .database
+            .server
+            .with_only_host(self.dialer.host_index());
+        let mut error = fault.exchange_error(&host, progress == Progress::BeforeCommit);
         if self.was_pooled
             && let Unavailable(text) = &mut error
             && let Fault::Io(cause) = fault
@@ -236,20 +241,20 @@ impl SqlClient for ReconnectingClient {
         let mut results = Vec::new();
         open.stream.set_deadline(clock::now() + limit);
         self.shared.lock().running = Some(Arc::new(open.key.clone()));
-        let sent = open.query(&framing::text(packet, limit), &mut results);
+        let sent = open.query(&framing::frame_packet(packet, limit), &mut results);
         self.shared.lock().running = None;
 
-        self.process = framing::process(&results);
+        self.process = framing::backend_pid(&results);
         if let Some(process) = self.process {
             let is_pooled = process != open.key.process;
             self.is_pooled = Some(is_pooled);
             self.was_pooled |= is_pooled;
         }
 
-        let (mut exchange, progress) = framing::sort(packet, results);
+        let (mut exchange, progress) = framing::keep_committed_results(packet, results);
         self.open = open.is_ready.then_some(open);
         if sent.is_ok() && progress == Progress::Complete {
-            self.dialer.succeeded();
+            self.dialer.note_success();
         } else {
             let fault = sent.err().unwrap_or(Fault::Invalid);
             exchange.code = fault.code().map(str::to_owned);
@@ -320,7 +325,7 @@ impl ClientCanceller {
     /// packet. Returns `None` as soon as the packet has ended or the server is unreachable.
     fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
         let dial = Dial {
-            server: &self.database.server.as_last_accepted(),
+            server: &self.database.server.with_accepted_credentials(),
             peer: key.peer.clone(),
             host: 0,
             deadline: clock::now() + self.limit,

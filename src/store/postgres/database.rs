@@ -14,14 +14,14 @@ const SOCKETS: &str = "/var/run/postgresql";
 const SOCKET_NAME: &str = "/.s.PGSQL.";
 
 /// The system's CA bundles on Debian and Red Hat.
-const BUNDLES: [&str; 2] = [
+const CA_BUNDLES: [&str; 2] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
 ];
 
 /// Whether the proof of the password covers the server's certificate: `channel_binding`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Binding {
+pub(super) enum BindingMode {
     Disable,
     Prefer,
     Require,
@@ -33,7 +33,7 @@ pub(super) struct Database {
     pub(super) name: String,
     /// Whether an advisory lock protects each lease.
     pub(super) locks_session: bool,
-    pub(super) binding: Binding,
+    pub(super) binding: BindingMode,
     fields: Fields,
 }
 
@@ -41,20 +41,20 @@ impl Database {
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
         // libpq's default, the user's name, would give each user their own locks.
         let name = fields
-            .filled(Field::Database)
-            .ok_or_else(|| URL.missing(Field::Database))?
+            .non_empty(Field::Database)
+            .ok_or_else(|| URL.missing_field_error(Field::Database))?
             .to_owned();
         let locks_session = match fields.get(Field::Lock) {
             None => false,
             Some("session" | "row") => true,
-            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'session', if set")),
+            Some(_) => return Err(fields.invalid_value(Field::Lock, &"must be 'session', if set")),
         };
         let binding = match fields.with_origin(Extra::ChannelBinding) {
-            None | Some(("prefer", _)) => Binding::Prefer,
-            Some(("disable", _)) => Binding::Disable,
-            Some(("require", _)) => Binding::Require,
+            None | Some(("prefer", _)) => BindingMode::Prefer,
+            Some(("disable", _)) => BindingMode::Disable,
+            Some(("require", _)) => BindingMode::Require,
             Some((_, origin)) => {
-                return Err(UrlError::located(format!(
+                return Err(UrlError::with_known_source(format!(
                     "channel_binding ({origin}): must be disable, prefer or require"
                 )));
             }
@@ -62,7 +62,7 @@ impl Database {
 
         let mut fields = fields.clone();
         translate_tls(&mut fields)?;
-        translate_place(&mut fields)?;
+        translate_host_and_port(&mut fields)?;
         let mut server = Server::new(&fields, &URL, false)?;
         server.tls.follow_libpq();
 
@@ -70,7 +70,7 @@ impl Database {
             .user
             .filter(|user| !user.is_empty())
             .or_else(login_name)
-            .ok_or_else(|| URL.missing(Field::User))?;
+            .ok_or_else(|| URL.missing_field_error(Field::User))?;
         server.user = Some(user);
 
         Ok(Self {
@@ -84,7 +84,7 @@ impl Database {
 
     /// Returns the user whose process must be behind a socket: `requirepeer`.
     pub(super) fn server_user(&self) -> Option<&str> {
-        self.fields.filled(Extra::Requirepeer)
+        self.fields.non_empty(Extra::Requirepeer)
     }
 
     /// Returns whether the URL says to begin with the TLS handshake. dblock always asks for TLS first,
@@ -95,8 +95,8 @@ impl Database {
 
     /// Returns whether `require_auth` admits a login method. It lists either those that it
     /// admits, or with `!` those that it forbids.
-    pub(super) fn allows(&self, method: &str) -> bool {
-        let Some(list) = self.fields.filled(Extra::RequireAuth) else {
+    pub(super) fn allows_auth_method(&self, method: &str) -> bool {
+        let Some(list) = self.fields.non_empty(Extra::RequireAuth) else {
             return true;
         };
 
@@ -131,7 +131,7 @@ impl Database {
     }
 
     /// Returns the parameters that open a session.
-    pub(super) fn startup<'a>(
+    pub(super) fn startup_parameters<'a>(
         &'a self,
         server: &'a Server,
     ) -> impl Iterator<Item = (&'a str, &'a str)> {
@@ -160,13 +160,15 @@ fn login_name() -> Option<String> {
 }
 
 /// Sets a field to a value that follows from `source`.
-fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
+fn set_derived_field(fields: &mut Fields, field: Field, text: &str, source: Field) {
     let origin = fields.origin(source).unwrap_or("default").to_owned();
     fields.set(field, text, &origin);
 }
 
 fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
-    let authority = fields.filled(SslCa).or(fields.filled(Extra::SslCapath));
+    let authority = fields
+        .non_empty(SslCa)
+        .or(fields.non_empty(Extra::SslCapath));
     let given = fields
         .get(SslMode)
         .map(|name| name.to_ascii_lowercase().replace('_', "-"));
@@ -175,7 +177,7 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         (Some("verify-full" | "verify-identity"), _) | (None, Some(_)) => "verify-identity",
         // Anybody can get some certificate from a public authority.
         (_, Some("system")) => {
-            return Err(fields.wrong(SslMode, &"sslrootcert=system needs verify-full"));
+            return Err(fields.invalid_value(SslMode, &"sslrootcert=system needs verify-full"));
         }
         (Some("disable" | "disabled"), _) => "disabled",
         (Some("allow" | "prefer" | "preferred") | None, _) => "preferred",
@@ -183,23 +185,23 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         (Some("require" | "required" | "verify-ca"), _) => "verify-ca",
         _ => {
             let why = "must be disable, allow, prefer, require, verify-ca or verify-full";
-            return Err(fields.wrong(SslMode, &why));
+            return Err(fields.invalid_value(SslMode, &why));
         }
     };
 
     if authority == Some("system") {
         // Without a system bundle, the built-in CA certificates are used.
-        let bundle = BUNDLES.into_iter().find(|path| Path::new(path).exists());
-        derive(fields, SslCa, bundle.unwrap_or_default(), SslCa);
+        let bundle = CA_BUNDLES.into_iter().find(|path| Path::new(path).exists());
+        set_derived_field(fields, SslCa, bundle.unwrap_or_default(), SslCa);
     }
-    derive(fields, SslMode, mode, SslMode);
+    set_derived_field(fields, SslMode, mode, SslMode);
     if mode == "disabled" {
-        forget_files(fields);
+        unset_tls_files(fields);
     }
     Ok(())
 }
 
-fn forget_files(fields: &mut Fields) {
+fn unset_tls_files(fields: &mut Fields) {
     for field in [SslCa, SslCert, SslKey] {
         fields.unset(field);
     }
@@ -209,30 +211,36 @@ fn forget_files(fields: &mut Fields) {
 }
 
 /// A host may be the directory of a socket, and there may be a port for each host.
-fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
-    let hosts: Vec<_> = fields.filled(Host).unwrap_or(SOCKETS).split(',').collect();
+fn translate_host_and_port(fields: &mut Fields) -> Result<(), UrlError> {
+    let hosts: Vec<_> = fields
+        .non_empty(Host)
+        .unwrap_or(SOCKETS)
+        .split(',')
+        .collect();
     let ports = fields
-        .filled(Port)
+        .non_empty(Port)
         .unwrap_or("5432")
         .split(',')
         .map(parse_port)
         .collect::<Option<Vec<_>>>()
-        .ok_or_else(|| fields.wrong(Port, &"not a number from 1 to 65535"))?;
+        .ok_or_else(|| fields.invalid_value(Port, &"not a number from 1 to 65535"))?;
 
     match (&hosts[..], &ports[..]) {
         ([folder], [port]) if folder.starts_with('/') => {
             let path = format!("{folder}{SOCKET_NAME}{port}");
-            derive(fields, Field::Socket, &path, Host);
+            set_derived_field(fields, Field::Socket, &path, Host);
             // PostgreSQL has no TLS on a socket, and libpq ignores the settings there.
             fields.unset(Host);
             fields.unset(SslMode);
-            forget_files(fields);
+            unset_tls_files(fields);
         }
         _ if ports.len() > 1 && ports.len() != hosts.len() => {
-            return Err(fields.wrong(Port, &"give one port, or one for each host"));
+            return Err(fields.invalid_value(Port, &"give one port, or one for each host"));
         }
         _ if hosts.iter().any(|host| host.starts_with('/')) => {
-            return Err(fields.wrong(Host, &"a socket must be the only host; remove the others"));
+            return Err(
+                fields.invalid_value(Host, &"a socket must be the only host; remove the others")
+            );
         }
         (_, [_]) => {}
         _ => {
@@ -241,7 +249,7 @@ fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
                 .zip(ports)
                 .map(|(host, port)| format!("{host}:{port}"))
                 .collect();
-            derive(fields, Host, &addresses.join(","), Host);
+            set_derived_field(fields, Host, &addresses.join(","), Host);
             fields.unset(Port);
         }
     }

@@ -73,18 +73,18 @@ pub(super) struct MissingRights {
 pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
     type Check = fn(&ServerFacts) -> Finding;
     let checks: [(Check, bool); _] = [
-        (version, true),
-        (writable, true),
-        (durability, true),
-        (replication, !facts.is_standby),
-        (encoding, true),
-        (pool, facts.is_pooled || facts.is_pgpool),
-        (connections, true),
-        (transactions, !facts.is_standby),
-        (contention, !facts.is_standby),
-        (triggers, true),
-        (foreign_keys, !facts.foreign_keys.is_empty()),
-        (rights, true),
+        (check_version, true),
+        (check_writable, true),
+        (check_durability, true),
+        (check_replication, !facts.is_standby),
+        (check_encoding, true),
+        (check_pool, facts.is_pooled || facts.is_pgpool),
+        (check_connections, true),
+        (check_transactions, !facts.is_standby),
+        (check_contention, !facts.is_standby),
+        (check_triggers, true),
+        (check_foreign_keys, !facts.foreign_keys.is_empty()),
+        (check_rights, true),
     ];
 
     checks
@@ -94,7 +94,7 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
         .collect()
 }
 
-fn version(facts: &ServerFacts) -> Finding {
+fn check_version(facts: &ServerFacts) -> Finding {
     judge_version(facts.imitation.as_deref(), &facts.version)
 }
 
@@ -107,7 +107,7 @@ fn judge_version(imitation: Option<&str>, version: &str) -> Finding {
     )
 }
 
-fn writable(facts: &ServerFacts) -> Finding {
+fn check_writable(facts: &ServerFacts) -> Finding {
     let (seen, remedy) = match (facts.is_standby, facts.is_read_only) {
         (false, false) => return Finding::fine(WRITABLE, "the server accepts writes"),
         (true, _) => (
@@ -123,7 +123,7 @@ fn writable(facts: &ServerFacts) -> Finding {
 }
 
 /// `synchronous_commit` does not matter, because each of dblock's transactions turns it on.
-fn durability(facts: &ServerFacts) -> Finding {
+fn check_durability(facts: &ServerFacts) -> Finding {
     let fsync = if facts.has_fsync { "on" } else { "off" };
     if facts.is_neon {
         let seen = format!("fsync={fsync}; Neon keeps commits on its own storage servers");
@@ -136,7 +136,7 @@ fn durability(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn replication(facts: &ServerFacts) -> Finding {
+fn check_replication(facts: &ServerFacts) -> Finding {
     let Some(standbys) = &facts.standbys else {
         return Finding::warning(
             "replication",
@@ -151,7 +151,7 @@ fn replication(facts: &ServerFacts) -> Finding {
         1 => "1 standby".to_owned(),
         count => format!("{count} standbys"),
     };
-    let (needed, present) = quorum(&facts.synchronous, standbys);
+    let (needed, present) = standby_counts(&facts.synchronous, standbys);
     let is_asynchronous = needed == 0 && !standbys.is_empty();
     let seen = match needed {
         0 if is_asynchronous => format!("{count}, asynchronous"),
@@ -176,7 +176,7 @@ fn replication(facts: &ServerFacts) -> Finding {
 
 /// Returns how many standbys a commit waits for, and how many of those connected qualify. The
 /// server's own verdict, `sync_state`, is hidden from ordinary accounts.
-fn quorum(setting: &str, standbys: &[String]) -> (usize, usize) {
+fn standby_counts(setting: &str, standbys: &[String]) -> (usize, usize) {
     // The setting is either like `ANY 2 (a, b, c)`, or a bare list, of which one is needed.
     let setting = setting.trim();
     let (prefix, list) = setting
@@ -202,7 +202,7 @@ fn is_listed(standby: &str, list: &str) -> bool {
         .any(|name| name == "*" || name.eq_ignore_ascii_case(standby))
 }
 
-fn encoding(facts: &ServerFacts) -> Finding {
+fn check_encoding(facts: &ServerFacts) -> Finding {
     Finding::fine("encoding", &facts.encoding).fail_if(
         // `SQL_ASCII` stores any bytes unchanged.
         !matches!(&*facts.encoding, "UTF8" | "SQL_ASCII"),
@@ -211,7 +211,7 @@ fn encoding(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn pool(facts: &ServerFacts) -> Finding {
+fn check_pool(facts: &ServerFacts) -> Finding {
     let seen = if facts.is_pooled {
         "the connection goes through a pooler, so waiters poll"
     } else {
@@ -221,7 +221,7 @@ fn pool(facts: &ServerFacts) -> Finding {
     Finding::fine("pool", format!("{seen}; {advice}"))
 }
 
-fn connections(facts: &ServerFacts) -> Finding {
+fn check_connections(facts: &ServerFacts) -> Finding {
     let Some(quota) = facts.quotas.iter().max_by_key(|quota| quota.percent_used()) else {
         return Finding::fine("connections", "no limit is visible");
     };
@@ -238,7 +238,7 @@ fn connections(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn transactions(facts: &ServerFacts) -> Finding {
+fn check_transactions(facts: &ServerFacts) -> Finding {
     let old = facts.transactions.iter().find(|open| match open.seconds {
         Some(seconds) => seconds >= 3600,
         None => open.age >= 100_000,
@@ -249,23 +249,28 @@ fn transactions(facts: &ServerFacts) -> Finding {
 
     let seen = format!("{}; {} transactions old", old.description, old.age);
     let why = "while it is open, the lock table grows and renewals slow down";
-    Finding::warning("transactions", seen, why, end(old))
+    Finding::warning("transactions", seen, why, advice_to_end(old))
 }
 
-fn contention(facts: &ServerFacts) -> Finding {
+fn check_contention(facts: &ServerFacts) -> Finding {
     let Some(blocker) = facts.blockers.first() else {
         return Finding::fine("contention", "no waits for locked rows are visible");
     };
     let why = "it locks a row that others wait for, so a job is delayed or stopped";
-    Finding::warning("contention", &blocker.description, why, end(blocker))
+    Finding::warning(
+        "contention",
+        &blocker.description,
+        why,
+        advice_to_end(blocker),
+    )
 }
 
-fn end(transaction: &OpenTransaction) -> String {
+fn advice_to_end(transaction: &OpenTransaction) -> String {
     let statement = &transaction.ending;
     format!("let that transaction finish, or end it as an administrator:\n{statement}")
 }
 
-fn triggers(facts: &ServerFacts) -> Finding {
+fn check_triggers(facts: &ServerFacts) -> Finding {
     if facts.triggers.is_empty() {
         return Finding::fine("triggers", "none on dblock.lock");
     }
@@ -274,13 +279,13 @@ fn triggers(facts: &ServerFacts) -> Finding {
     Finding::warning("triggers", seen, why, "drop them")
 }
 
-fn foreign_keys(facts: &ServerFacts) -> Finding {
+fn check_foreign_keys(facts: &ServerFacts) -> Finding {
     let seen = format!("from or to dblock.lock: {}", facts.foreign_keys.join(", "));
     let why = "foreign keys can prevent locks from being acquired or released";
     Finding::failure("references", seen, why, "drop them")
 }
 
-fn rights(facts: &ServerFacts) -> Finding {
+fn check_rights(facts: &ServerFacts) -> Finding {
     let missing = &facts.missing_rights;
     if missing.is_empty() {
         return Finding::fine("rights", "no privileges are missing");
@@ -316,7 +321,7 @@ mod tests {
             ("FIRST 1 (db2, \"db-3\")", (1, 2)),
             (" any 3 ( * ) ", (3, 2)),
         ] {
-            assert_eq!(quorum(setting, &standbys), expected, "{setting}");
+            assert_eq!(standby_counts(setting, &standbys), expected, "{setting}");
         }
     }
 

@@ -13,10 +13,10 @@ pub(in crate::store) const DRIVER: Driver = Driver {
         ..Capabilities::everything(&["PostgreSQL"])
     },
     read_url: url::read,
-    endpoint,
+    endpoint: build_endpoint,
 };
 
-fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let database = Database::new(fields)?;
     let sql = SqlAccess {
         database: database.name.clone(),

@@ -8,7 +8,7 @@ use postgres_protocol::message::backend::ErrorFields;
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
-use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::net::{self, ConnectFailure, FailureKind, Server};
 use crate::store::phrases::{self, TABLES_ARE_MISSING};
 use crate::store::quotation::quote;
 
@@ -33,7 +33,7 @@ impl From<io::Error> for Fault {
 }
 
 /// Converts a parse error of the library, which would otherwise look like a network error.
-pub(super) fn invalid(_: io::Error) -> Fault {
+pub(super) fn invalid_message(_: io::Error) -> Fault {
     Fault::Invalid
 }
 
@@ -53,7 +53,7 @@ pub(super) struct ServerError {
 impl ServerError {
     pub(super) fn read(mut fields: ErrorFields<'_>) -> Result<Self, Fault> {
         let mut error = Self::default();
-        while let Some(field) = fields.next().map_err(invalid)? {
+        while let Some(field) = fields.next().map_err(invalid_message)? {
             let text = quote(&String::from_utf8_lossy(field.value_bytes()));
             match field.type_() {
                 b'C' => error.code = text,
@@ -70,9 +70,9 @@ impl ServerError {
         Ok(error)
     }
 
-    fn look_up(&self) -> (Meaning, &'static str) {
+    fn class_and_advice(&self) -> (ErrorClass, &'static str) {
         if self.code == "XX000" && OUTAGES.iter().any(|words| self.detail.contains(words)) {
-            return (Meaning::Gone, SEE_POOL);
+            return (ErrorClass::Gone, SEE_POOL);
         }
 
         for &(codes, words, meaning, advice) in STATES {
@@ -81,20 +81,20 @@ impl ServerError {
                 return (meaning, advice);
             }
         }
-        (Meaning::Again, SEE_LOG)
+        (ErrorClass::Again, SEE_LOG)
     }
 
     fn explain(&self, server: &Server) -> StoreError {
-        let (meaning, advice) = self.look_up();
+        let (meaning, advice) = self.class_and_advice();
         let text = format!("{} ({}){BEFORE_ADVICE}{advice}", self.message, self.code);
         match meaning {
-            Meaning::Again => Transient(format!("{server} reports a temporary error: {text}")),
-            Meaning::Full => Transient(format!("{server} has no free connections: {text}")),
-            Meaning::Gone => Unavailable(format!("{server} is unavailable: {text}")),
-            Meaning::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
-            Meaning::Denied => Denied(format!("{server} refuses: {text}")),
-            Meaning::Missing => Schema(format!("{TABLES_ARE_MISSING} on {server}: {text}")),
-            Meaning::Unfit => Schema(format!(
+            ErrorClass::Again => Transient(format!("{server} reports a temporary error: {text}")),
+            ErrorClass::Full => Transient(format!("{server} has no free connections: {text}")),
+            ErrorClass::Gone => Unavailable(format!("{server} is unavailable: {text}")),
+            ErrorClass::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
+            ErrorClass::Denied => Denied(format!("{server} refuses: {text}")),
+            ErrorClass::Missing => Schema(format!("{TABLES_ARE_MISSING} on {server}: {text}")),
+            ErrorClass::Unfit => Schema(format!(
                 "the tables on {server} do not match dblock's schema: {text}"
             )),
         }
@@ -110,7 +110,7 @@ pub(super) fn without_advice(text: &str) -> &str {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Meaning {
+enum ErrorClass {
     Again,
     Full,
     Gone,
@@ -138,47 +138,47 @@ const OUTAGES: [&str; 3] = [
 /// Pools have one code for most errors, and do not translate them: pgbouncer has 08P01, and Pgpool-II and
 /// Supavisor have XX000.
 #[rustfmt::skip]
-const STATES: &[(&str, &str, Meaning, &str)] = &[
-    ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
-    ("08P01", "client connections exceeded", Meaning::Full, "raise that limit in the pool's settings"),
-    ("XX000", "(EMAXCONN", Meaning::Full, "raise that limit in the pool's settings"),
-    ("42704", "idle_session_timeout", Meaning::Denied, "lock=session needs PostgreSQL 14 or newer"),
-    ("08P01", "authentication failed", Meaning::Denied, LOGIN),
-    ("08P01", "login rejected", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
-    ("08P01", "no authentication method", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
+const STATES: &[(&str, &str, ErrorClass, &str)] = &[
+    ("08P01", "no more connections", ErrorClass::Full, "raise the pool's max_client_conn"),
+    ("08P01", "client connections exceeded", ErrorClass::Full, "raise that limit in the pool's settings"),
+    ("XX000", "(EMAXCONN", ErrorClass::Full, "raise that limit in the pool's settings"),
+    ("42704", "idle_session_timeout", ErrorClass::Denied, "lock=session needs PostgreSQL 14 or newer"),
+    ("08P01", "authentication failed", ErrorClass::Denied, LOGIN),
+    ("08P01", "login rejected", ErrorClass::Denied, "check the user, and the pool's auth_hba_file"),
+    ("08P01", "no authentication method", ErrorClass::Denied, "check the user, and the pool's auth_hba_file"),
     // The pool could not look up the password, so the password may well be right.
-    ("XX000", "authentication query failed", Meaning::Gone, SEE_POOL),
-    ("XX000", "failed to retrieve authentication", Meaning::Gone, SEE_POOL),
-    ("XX000", "authentication timeout", Meaning::Gone, SEE_POOL),
-    ("XX000", "temporarily blocked", Meaning::Again, "see the pool's log"),
-    ("XX000", "authenticat", Meaning::Denied, LOGIN),
-    ("XX000", "user not found in the database", Meaning::Denied, LOGIN),
-    ("XX000", "(ESSLREQUIRED)", Meaning::Denied, "set sslmode=require"),
-    ("XX000", "(EADDRNOTALLOWED)", Meaning::Denied, "add this host's address to the pool's list"),
-    ("08P01", "no such", Meaning::Denied, "check the URL, and the pool's users and databases"),
-    ("08P01", "does not exist", Meaning::Denied, "check its name in the URL, or create it"),
-    ("08P01", "SSL required", Meaning::Denied, "set sslmode=require"),
-    ("08P01", "startup parameter", Meaning::Denied, "remove it from the URL"),
-    ("08", "", Meaning::Gone, SEE_POOL),
-    ("25006", "", Meaning::ReadOnly, "name the primary in the URL, or list all hosts"),
-    ("28P01", "", Meaning::Denied, LOGIN),
-    ("28", "not permitted to log in", Meaning::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
-    ("28", "role \"", Meaning::Denied, "name another user, or see 'dblock init --print-sql'"),
-    ("28", "Peer", Meaning::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
-    ("28", "certificate", Meaning::Denied, "set sslcert and sslkey to those of this user"),
-    ("28", "", Meaning::Denied, "check the user, sslmode, and the server's pg_hba.conf"),
-    ("3D000", "", Meaning::Denied, "check its name in the URL, or create it"),
-    ("3F000 42P01", "", Meaning::Missing, phrases::RUN_INIT),
-    ("40", "", Meaning::Again, "try again"),
-    ("42501", "row-level", Meaning::Unfit, "disable row-level security on them"),
-    ("42501", "", Meaning::Denied, "check the URL, or have an administrator run what 'dblock init --print-sql' prints"),
-    ("42703", "", Meaning::Unfit, phrases::RUN_INIT_TO_UPGRADE),
-    ("53100", "", Meaning::Again, "free some space on the server's disk"),
-    ("53300", "", Meaning::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
-    ("55P03 57014", "", Meaning::Again, "'dblock doctor' shows what is blocking the tables"),
-    ("55000", "replica identity", Meaning::Unfit, "restore their primary keys"),
-    ("57P", "", Meaning::Gone, "try again, or list all hosts in the URL"),
-    ("0A 21 22 23 42 P0", "", Meaning::Unfit, "run 'dblock doctor'"),
+    ("XX000", "authentication query failed", ErrorClass::Gone, SEE_POOL),
+    ("XX000", "failed to retrieve authentication", ErrorClass::Gone, SEE_POOL),
+    ("XX000", "authentication timeout", ErrorClass::Gone, SEE_POOL),
+    ("XX000", "temporarily blocked", ErrorClass::Again, "see the pool's log"),
+    ("XX000", "authenticat", ErrorClass::Denied, LOGIN),
+    ("XX000", "user not found in the database", ErrorClass::Denied, LOGIN),
+    ("XX000", "(ESSLREQUIRED)", ErrorClass::Denied, "set sslmode=require"),
+    ("XX000", "(EADDRNOTALLOWED)", ErrorClass::Denied, "add this host's address to the pool's list"),
+    ("08P01", "no such", ErrorClass::Denied, "check the URL, and the pool's users and databases"),
+    ("08P01", "does not exist", ErrorClass::Denied, "check its name in the URL, or create it"),
+    ("08P01", "SSL required", ErrorClass::Denied, "set sslmode=require"),
+    ("08P01", "startup parameter", ErrorClass::Denied, "remove it from the URL"),
+    ("08", "", ErrorClass::Gone, SEE_POOL),
+    ("25006", "", ErrorClass::ReadOnly, "name the primary in the URL, or list all hosts"),
+    ("28P01", "", ErrorClass::Denied, LOGIN),
+    ("28", "not permitted to log in", ErrorClass::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
+    ("28", "role \"", ErrorClass::Denied, "name another user, or see 'dblock init --print-sql'"),
+    ("28", "Peer", ErrorClass::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
+    ("28", "certificate", ErrorClass::Denied, "set sslcert and sslkey to those of this user"),
+    ("28", "", ErrorClass::Denied, "check the user, sslmode, and the server's pg_hba.conf"),
+    ("3D000", "", ErrorClass::Denied, "check its name in the URL, or create it"),
+    ("3F000 42P01", "", ErrorClass::Missing, phrases::RUN_INIT),
+    ("40", "", ErrorClass::Again, "try again"),
+    ("42501", "row-level", ErrorClass::Unfit, "disable row-level security on them"),
+    ("42501", "", ErrorClass::Denied, "check the URL, or have an administrator run what 'dblock init --print-sql' prints"),
+    ("42703", "", ErrorClass::Unfit, phrases::RUN_INIT_TO_UPGRADE),
+    ("53100", "", ErrorClass::Again, "free some space on the server's disk"),
+    ("53300", "", ErrorClass::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
+    ("55P03 57014", "", ErrorClass::Again, "'dblock doctor' shows what is blocking the tables"),
+    ("55000", "replica identity", ErrorClass::Unfit, "restore their primary keys"),
+    ("57P", "", ErrorClass::Gone, "try again, or list all hosts in the URL"),
+    ("0A 21 22 23 42 P0", "", ErrorClass::Unfit, "run 'dblock doctor'"),
 ];
 
 impl Fault {
@@ -191,9 +191,9 @@ impl Fault {
 
     /// Explains a failed packet. Only an ordinary error `before_commit` proves a rollback: a
     /// session that ends may take unsent results with it.
-    pub(super) fn in_exchange(&self, server: &Server, before_commit: bool) -> StoreError {
+    pub(super) fn exchange_error(&self, server: &Server, before_commit: bool) -> StoreError {
         match self {
-            Self::Io(error) => net::lost(server, error),
+            Self::Io(error) => net::connection_lost(server, error),
             Self::Invalid => Unavailable(format!(
                 "{server} sent an invalid response; check any proxy in front of it"
             )),
@@ -209,9 +209,9 @@ impl Fault {
     }
 
     /// Explains a failed login. Whatever the error is, nothing was changed.
-    pub(super) fn at_login(&self, server: &Server) -> Failure {
+    pub(super) fn login_failure(&self, server: &Server) -> ConnectFailure {
         let error = match self {
-            Self::Io(error) => net::at_login(server, error),
+            Self::Io(error) => net::login_error(server, error),
             Self::Invalid | Self::Unconfirmed(_) => Unreachable(format!(
                 "the service at {server} does not speak the PostgreSQL protocol, whose port is \
                  usually 5432"
@@ -228,11 +228,13 @@ impl Fault {
         };
 
         let cause = match self {
-            Self::Io(error) => FailureKind::of(error),
-            Self::Sent(error) if error.look_up().0 == Meaning::Full => FailureKind::Full,
+            Self::Io(error) => FailureKind::from_io_error(error),
+            Self::Sent(error) if error.class_and_advice().0 == ErrorClass::Full => {
+                FailureKind::Full
+            }
             _ => FailureKind::Other,
         };
-        Failure { error, cause }
+        ConnectFailure { error, cause }
     }
 }
 
@@ -268,7 +270,7 @@ mod tests {
                 detail: cells[2].to_owned(),
                 ..ServerError::default()
             };
-            let meaning = format!("{:?}", error.look_up().0);
+            let meaning = format!("{:?}", error.class_and_advice().0);
             assert_eq!(meaning.to_lowercase(), cells[3], "{line}");
         }
     }

@@ -6,7 +6,7 @@ use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::schema;
 use crate::store::quotation::quote;
 use crate::store::sql::{Columns, Result, SqlClient, Tables as _, schema_finding};
-use crate::store::{Finding, ORIGIN};
+use crate::store::{Finding, ORIGIN_CHECK};
 
 const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
     substring(replace(version(), '-YB-', 'YugabyteDB'), 'CockroachDB|YugabyteDB') AS imitation, \
@@ -88,17 +88,17 @@ const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(p
 
 /// See [`Store::examine`](crate::store::Store::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
-    let mut findings = doctor::judge(&facts(client)?);
+    let mut findings = doctor::judge(&collect_facts(client)?);
     let query = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
-    if let Some(origin) = visible(client, query, name)?.pop() {
-        findings.push(Finding::fine(ORIGIN, origin));
+    if let Some(origin) = read_if_visible(client, query, read_name)?.pop() {
+        findings.push(Finding::fine(ORIGIN_CHECK, origin));
     }
 
-    let found = schema::check(client).and_then(|()| schema::pending_upgrade(client));
+    let found = schema::check_lock_table(client).and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
     findings.push(schema_finding(found)?);
 
-    if is_usable && let Some(growth) = client.growth() {
+    if is_usable && let Some(growth) = client.growth_finding() {
         findings.push(growth);
     }
     Ok(findings)
@@ -110,24 +110,26 @@ pub(super) fn cluster_id(client: &mut ReconnectingClient) -> Result<Option<Strin
     let id = "current_database()||' '||extract(epoch FROM pg_postmaster_start_time())";
     Ok(client
         .ask(format!("SELECT {id} AS name"))?
-        .read(name)?
+        .read(read_name)?
         .pop())
 }
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
 pub(super) fn blockers(client: &mut ReconnectingClient) -> Result<Vec<String>> {
-    let answer = client.ask(blocking(&format!("{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}")))?;
-    answer.read(|row| Ok(transaction(row)?.description))
+    let answer = client.ask(select_blockers(&format!(
+        "{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}"
+    )))?;
+    answer.read(|row| Ok(read_transaction(row)?.description))
 }
 
-fn blocking(pids: &str) -> String {
+fn select_blockers(pids: &str) -> String {
     format!(
         "{TABLES}, {LOCKS} {OTHERS} WHERE datname=current_database() AND pid IN ({pids}) \
          ORDER BY since, pid LIMIT 10"
     )
 }
 
-fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
+fn collect_facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
     let settings = client.ask(SETTINGS)?;
     let get = |name| settings.rows.first()?.get(name).map(quote);
     let is = |name| get(name).is_some_and(|value| value == "1");
@@ -145,20 +147,26 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
         encoding: get("encoding").unwrap_or_default(),
         synchronous: get("synchronous").unwrap_or_default(),
         standbys: match client.ask_if_possible(STANDBYS)? {
-            Some(answer) => Some(answer.read(name)?),
+            Some(answer) => Some(answer.read(read_name)?),
             None => None,
         },
-        quotas: visible(client, QUOTAS, quota)?,
-        transactions: visible(client, &format!("{OTHERS} {HOLDING_BACK}"), transaction)?,
-        blockers: visible(client, &blocking(ROW_BLOCKERS), transaction)?,
-        triggers: client.ask(on_tables(TRIGGERS))?.read(name)?,
-        foreign_keys: client.ask(on_tables(FOREIGN_KEYS))?.read(name)?,
-        missing_rights: client.ask(on_tables(MISSING_RIGHTS))?.read(rights)?,
+        quotas: read_if_visible(client, QUOTAS, read_quota)?,
+        transactions: read_if_visible(
+            client,
+            &format!("{OTHERS} {HOLDING_BACK}"),
+            read_transaction,
+        )?,
+        blockers: read_if_visible(client, &select_blockers(ROW_BLOCKERS), read_transaction)?,
+        triggers: client.ask(on_tables(TRIGGERS))?.read(read_name)?,
+        foreign_keys: client.ask(on_tables(FOREIGN_KEYS))?.read(read_name)?,
+        missing_rights: client
+            .ask(on_tables(MISSING_RIGHTS))?
+            .read(read_missing_rights)?,
     })
 }
 
 /// Reads statistics, which a provider or an administrator may have hidden from ordinary accounts.
-fn visible<T>(
+fn read_if_visible<T>(
     client: &mut ReconnectingClient,
     query: &str,
     read: fn(&dyn Columns) -> Result<T>,
@@ -169,11 +177,11 @@ fn visible<T>(
     }
 }
 
-fn name(row: &dyn Columns) -> Result<String> {
+fn read_name(row: &dyn Columns) -> Result<String> {
     Ok(quote(&row.text("name")?))
 }
 
-fn quota(row: &dyn Columns) -> Result<Quota> {
+fn read_quota(row: &dyn Columns) -> Result<Quota> {
     Ok(Quota {
         scope: row.text("scope")?,
         used: row.count("used")?,
@@ -181,7 +189,7 @@ fn quota(row: &dyn Columns) -> Result<Quota> {
     })
 }
 
-fn transaction(row: &dyn Columns) -> Result<OpenTransaction> {
+fn read_transaction(row: &dyn Columns) -> Result<OpenTransaction> {
     let seconds = row.count("seconds").ok();
     let mut description = row.text("who")?;
     if let Some(seconds) = seconds {
@@ -199,7 +207,7 @@ fn transaction(row: &dyn Columns) -> Result<OpenTransaction> {
     })
 }
 
-fn rights(row: &dyn Columns) -> Result<MissingRights> {
+fn read_missing_rights(row: &dyn Columns) -> Result<MissingRights> {
     let rights = row.text("rights")?;
     let object = row.text("object")?;
     Ok(MissingRights {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::store::sql::{Exchange, Handle, Packet, StatementResult};
 
 /// The number of statements that `text` adds before each transaction, and again after it.
-const FRAME: usize = 2;
+const FRAME_STATEMENT_COUNT: usize = 2;
 
 /// Returns the text for a client that waits up to `limit`, which the server must not exceed.
 ///
@@ -13,7 +13,7 @@ const FRAME: usize = 2;
 /// of a pool. BEGIN comes last and takes the earlier statements into its transaction ("Multiple
 /// Statements in a Simple Query" in PostgreSQL's manual). An error therefore leaves no aborted
 /// transaction open, which would cost a round trip, or the connection to a pool.
-pub(super) fn text(packet: &Packet, limit: Duration) -> String {
+pub(super) fn frame_packet(packet: &Packet, limit: Duration) -> String {
     let limit = limit.as_millis().clamp(2, i32::MAX as u128);
     // A lease has to reach a synchronous standby, but need not wait for its replay.
     let durable = "CASE WHEN s='remote_write' THEN s ELSE 'on' END";
@@ -44,19 +44,24 @@ pub(super) fn text(packet: &Packet, limit: Duration) -> String {
 }
 
 /// Returns the id of the server's process, from the results of [`text`].
-pub(super) fn process(results: &[StatementResult]) -> Option<i32> {
+pub(super) fn backend_pid(results: &[StatementResult]) -> Option<i32> {
     results.get(1)?.cell(0)
 }
 
 /// Keeps those results of [`text`] that belong to committed transactions. Sets no error.
-pub(super) fn sort(packet: &Packet, mut results: Vec<StatementResult>) -> (Exchange, Progress) {
+pub(super) fn keep_committed_results(
+    packet: &Packet,
+    mut results: Vec<StatementResult>,
+) -> (Exchange, Progress) {
     let mut exchange = Exchange::default();
     for statements in packet.transactions() {
-        let end = FRAME + statements.len();
+        let end = FRAME_STATEMENT_COUNT + statements.len();
         let answered = results.len();
-        if answered < end + FRAME {
-            if (FRAME..end).contains(&answered) {
-                exchange.stopped = Some(Handle(exchange.results.len() + answered - FRAME));
+        if answered < end + FRAME_STATEMENT_COUNT {
+            if (FRAME_STATEMENT_COUNT..end).contains(&answered) {
+                exchange.stopped = Some(Handle(
+                    exchange.results.len() + answered - FRAME_STATEMENT_COUNT,
+                ));
             }
             return if answered > end {
                 (exchange, Progress::Unknown)
@@ -65,7 +70,10 @@ pub(super) fn sort(packet: &Packet, mut results: Vec<StatementResult>) -> (Excha
             };
         }
 
-        let own = results.drain(..end + FRAME).take(end).skip(FRAME);
+        let own = results
+            .drain(..end + FRAME_STATEMENT_COUNT)
+            .take(end)
+            .skip(FRAME_STATEMENT_COUNT);
         exchange.results.extend(own);
     }
 
@@ -96,7 +104,10 @@ mod tests {
         packet.commit();
         let second = packet.push("b");
         packet.commit();
-        assert_eq!(text(&packet, Duration::MAX).matches(';').count(), 10);
+        assert_eq!(
+            frame_packet(&packet, Duration::MAX).matches(';').count(),
+            10
+        );
         for (count, progress, known) in [
             (3, Progress::BeforeCommit, [None, None]),
             (4, Progress::Unknown, [None, None]),
@@ -108,8 +119,9 @@ mod tests {
                 affected,
                 rows: Vec::new(),
             };
-            let (exchange, reached) = sort(&packet, (0..count).map(result).collect());
-            let found = [first, second].map(|it| Some(exchange.get(it)?.affected));
+            let (exchange, reached) =
+                keep_committed_results(&packet, (0..count).map(result).collect());
+            let found = [first, second].map(|index| Some(exchange.get(index)?.affected));
             assert_eq!((reached, found), (progress, known), "{count}");
             assert_eq!(exchange.stopped, (count == 7).then_some(second));
         }

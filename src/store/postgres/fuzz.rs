@@ -53,18 +53,19 @@ fn player() -> impl Fn(&[u8]) -> Exchange {
         };
         let mut open = Connection::new(stream, &dial);
         if let Err(fault) = log_in(&mut open, &database, &dial, false) {
-            let error = fault.at_login(server).error;
+            let error = fault.login_failure(server).error;
             assert!(!error.outcome_unknown(), "{error}");
             return Exchange::failed(error);
         }
         let (mut packet, mut results) = (Packet::default(), Vec::new());
         packet.push("UPDATE");
         let fault = open
-            .query(&framing::text(&packet, call), &mut results)
+            .query(&framing::frame_packet(&packet, call), &mut results)
             .err();
-        open.notification().ok();
-        let (mut exchange, progress) = framing::sort(&packet, results);
-        exchange.error = fault.map(|it| it.in_exchange(server, progress == Progress::BeforeCommit));
+        open.await_notification().ok();
+        let (mut exchange, progress) = framing::keep_committed_results(&packet, results);
+        exchange.error =
+            fault.map(|fault| fault.exchange_error(server, progress == Progress::BeforeCommit));
         exchange
     }
 }

@@ -2,24 +2,27 @@
 
 use super::sql::SQL;
 use crate::lock::{Entry, Key};
-use crate::store::sql::{Assignment, into, join};
+use crate::store::sql::{Assignment, into_clause, join};
 
 const HISTORY: &str = "dblock.history";
 
 /// Records the end of a lease. The holder's report replaces those of others, but not
 /// vice versa.
-pub(super) fn record(entry: &Entry) -> String {
-    record_with(entry, None)
+pub(super) fn insert_entry(entry: &Entry) -> String {
+    insert_entry_with_context(entry, None)
 }
 
-pub(super) fn record_with(entry: &Entry, context: Option<&[Assignment]>) -> String {
+pub(super) fn insert_entry_with_context(entry: &Entry, context: Option<&[Assignment]>) -> String {
     let mut row = SQL.entry_columns(entry);
     if let Some(context) = context {
         row.extend_from_slice(context);
     }
 
     if entry.reported_by_others {
-        format!("INSERT {} ON CONFLICT DO NOTHING", into(HISTORY, &row))
+        format!(
+            "INSERT {} ON CONFLICT DO NOTHING",
+            into_clause(HISTORY, &row)
+        )
     } else {
         let replacements = row
             .iter()
@@ -29,8 +32,8 @@ pub(super) fn record_with(entry: &Entry, context: Option<&[Assignment]>) -> Stri
 }
 
 /// Selects keys by jumping from one to the next in the index. DISTINCT would read every entry.
-pub(super) fn keys(after: Option<&Key>, limit: u32) -> String {
-    let first = next_key(&SQL.text(after.map_or("", Key::as_str)));
+pub(super) fn select_keys(after: Option<&Key>, limit: u32) -> String {
+    let first = next_key(&SQL.text_literal(after.map_or("", Key::as_str)));
     let next = next_key("name");
     format!(
         "WITH RECURSIVE known(name) AS \

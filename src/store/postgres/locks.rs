@@ -11,23 +11,23 @@ use super::sql::{NOW, SQL};
 use crate::lock::{
     Claimant, Grant, Key, Request, Revive, Row, SCHEDULE_SLOT, SHARED_SLOTS, SLOTS_MAX,
 };
-use crate::store::SWEEP;
-use crate::store::sql::{Assignment, Dialect, LockTable, Packet, Success, into, join};
+use crate::store::SWEEP_BATCH_SIZE;
+use crate::store::sql::{Assignment, Dialect, LockTable, OnSuccessRow, Packet, into_clause, join};
 
 /// The minimum token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
-const MICROS: &str = "(date_part('epoch',clock_timestamp())*1000000)::bigint";
+const MIN_TOKEN: &str = "(date_part('epoch',clock_timestamp())*1000000)::bigint";
 
 const VACATE: &str = "state='released', expire_at=0, delay_ms=0, keep_until=0, done_until=0";
 const IS_VACANT: &str = "(state='released' AND expire_at<=0 AND keep_until<=0)";
 
 /// How long after its grant a vacant row may be deleted, in milliseconds.
-const KEPT: u64 = 86_400_000;
+const KEEP_VACANT_MS: u64 = 86_400_000;
 
 /// Takes a slot if it is free, `unless` a condition holds. The slot is checked twice. The first
 /// check avoids the row lock and the commit if the slot is busy. The second check decides, under
 /// the row lock.
-pub(super) fn take(request: &Request, success: Success, unless: &str) -> String {
+pub(super) fn take_slot(request: &Request, success: OnSuccessRow, unless: &str) -> String {
     // All times of the lease come from one reading of the clock.
     let clock = "began";
     let dialect = Dialect {
@@ -46,10 +46,10 @@ pub(super) fn take(request: &Request, success: Success, unless: &str) -> String 
 
     let names = names.join(",");
     let values = values.join(",");
-    let key = SQL.of_keys([&request.key]);
+    let key = SQL.matches_keys([&request.key]);
     let slot = request.slot;
     let token = next_token(&request.key);
-    let is_free = SQL.is_free_as("l.", success == Success::Keep);
+    let is_free = SQL.is_free_as("l.", success == OnSuccessRow::Keep);
     format!(
         "INSERT INTO {LOCKS} AS l ({names},state,token) \
          SELECT {values},'held',{token} FROM (SELECT {NOW} AS began) AS clock \
@@ -60,34 +60,34 @@ pub(super) fn take(request: &Request, success: Success, unless: &str) -> String 
 }
 
 fn next_token(key: &Key) -> String {
-    let key = SQL.of_keys([key]);
-    format!("GREATEST({MICROS},(SELECT max(token)+1 FROM {LOCKS} WHERE {key}))")
+    let key = SQL.matches_keys([key]);
+    format!("GREATEST({MIN_TOKEN},(SELECT max(token)+1 FROM {LOCKS} WHERE {key}))")
 }
 
 /// Gives a lease a token above all others of its key, and selects it.
 pub(super) fn raise_token(grant: &Grant) -> String {
     let token = next_token(&grant.key);
-    let own = SQL.of_grant(grant);
+    let own = SQL.matches_grant(grant);
     format!("UPDATE {LOCKS} SET token={token} WHERE {own} RETURNING token")
 }
 
 /// Selects the highest token of a request's [rivals](of_rivals), or NULL if it has none.
 pub(super) fn highest_rival_token(request: &Request) -> String {
-    let which = of_rivals(request);
+    let which = is_rival(request);
     format!("SELECT max(token) FROM {LOCKS} WHERE {which}")
 }
 
 /// Waits until no transaction has a [`fence`] on the row of a rival. The order keeps two such
 /// statements from deadlocking.
 pub(super) fn await_fences(request: &Request) -> String {
-    let which = of_rivals(request);
+    let which = is_rival(request);
     format!("SELECT slot FROM {LOCKS} WHERE {which} ORDER BY slot FOR UPDATE")
 }
 
 /// Matches the rows, vacant or not, whose last holder could not have run beside this request,
 /// because it had another number of slots. Shared holders have a number of their own.
-fn of_rivals(request: &Request) -> String {
-    let key = SQL.of_keys([&request.key]);
+fn is_rival(request: &Request) -> String {
+    let key = SQL.matches_keys([&request.key]);
     let slots = request.terms.slots;
     let is_for_jobs = format!(
         "(slot<{SLOTS_MAX} OR slot>={} AND slot<{})",
@@ -96,10 +96,10 @@ fn of_rivals(request: &Request) -> String {
     format!("{key} AND slots NOT IN (0,{slots}) AND {is_for_jobs}")
 }
 
-pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {
+pub(super) fn block(key: &Key, duration: Option<Duration>, by: &Claimant) -> String {
     let clock = SQL.now;
-    let own = [("acquired_at", clock.into()), ("token", MICROS.into())];
-    Dialect { clock, ..SQL }.block(key, length, by, &own)
+    let own = [("acquired_at", clock.into()), ("token", MIN_TOKEN.into())];
+    Dialect { clock, ..SQL }.block(key, duration, by, &own)
 }
 
 pub(super) fn vacate(which: &str) -> String {
@@ -109,10 +109,10 @@ pub(super) fn vacate(which: &str) -> String {
 /// Deletes some old vacant rows; then vacates some obsolete ones, and selects them as they were.
 /// Neither statement waits for a row.
 pub(super) fn sweep() -> [String; 2] {
-    let batch = format!("LIMIT {SWEEP} FOR UPDATE SKIP LOCKED");
+    let batch = format!("LIMIT {SWEEP_BATCH_SIZE} FOR UPDATE SKIP LOCKED");
     let delete_vacant = format!(
         "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
-         WHERE {IS_VACANT} AND acquired_at<{NOW}-{KEPT} AND token<{MICROS} {batch})"
+         WHERE {IS_VACANT} AND acquired_at<{NOW}-{KEEP_VACANT_MS} AND token<{MIN_TOKEN} {batch})"
     );
 
     let is_obsolete = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
@@ -136,8 +136,8 @@ impl LockTable for ReconnectingClient {
 
     /// Each write gives the row a new owner id or a new note.
     fn was_written(row: &Row, _: &mut Packet) -> String {
-        let slot = SQL.of_slot(&row.grant.key, row.grant.slot);
-        let owner = SQL.text(row.grant.owner.as_str());
+        let slot = SQL.matches_slot(&row.grant.key, row.grant.slot);
+        let owner = SQL.text_literal(row.grant.owner.as_str());
         let note = SQL.has_note_of(row);
         format!("EXISTS (SELECT FROM {LOCKS} WHERE {slot} AND owner_id={owner} AND {note})")
     }
@@ -150,7 +150,7 @@ impl LockTable for ReconnectingClient {
     }
 
     fn insert_once(row: Vec<Assignment>) -> String {
-        format!("INSERT {} ON CONFLICT DO NOTHING", into(LOCKS, &row))
+        format!("INSERT {} ON CONFLICT DO NOTHING", into_clause(LOCKS, &row))
     }
 }
 

@@ -8,12 +8,12 @@ use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend;
 use uuid::Uuid;
 
-use super::database::{Binding, Database, user};
-use super::error::{Fault, invalid};
+use super::database::{BindingMode, Database, user};
+use super::error::{Fault, invalid_message};
 use super::protocol::Connection;
 use super::scram::{ChannelBinding, ITERATIONS_MAX, Scram};
 use crate::store::StoreError;
-use crate::store::net::{Dial, Failure, FailureKind, Peer};
+use crate::store::net::{ConnectFailure, Dial, FailureKind, Peer};
 use crate::store::phrases::SET_PASSWORD;
 use crate::store::quotation::quote;
 use crate::store::tls::{self, Certificate};
@@ -37,9 +37,9 @@ fn unsuitable(why: &str) -> Fault {
 }
 
 /// Connects to a peer. Among several hosts, only a writable one will do.
-pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
+pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection, ConnectFailure> {
     let all = dial.server;
-    let host = dial.server.only(dial.host);
+    let host = dial.server.with_only_host(dial.host);
     let mut open = Connection::new(dial.open_plain()?, dial);
     let mut result = log_in(&mut open, database, dial, all.wants_tls(&dial.peer));
 
@@ -48,7 +48,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         _ => fault.code() == REJECTED,
     });
     // As libpq does: pg_hba.conf may admit this client only without TLS.
-    let needs_tls = all.tls.is_required() || database.binding == Binding::Require;
+    let needs_tls = all.tls.is_required() || database.binding == BindingMode::Require;
     if tls_may_be_the_cause && open.key.is_encrypted && !needs_tls {
         let server_gave_reason = result.as_ref().is_err_and(|first| first.code().is_some());
         open = Connection::new(dial.open_plain()?, dial);
@@ -64,7 +64,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     if let Err(fault) = result {
         let is_unanswered =
             matches!(fault, Fault::Io(_) | Fault::Invalid) && !open.key.is_encrypted;
-        let mut failure = fault.at_login(&host);
+        let mut failure = fault.login_failure(&host);
         if let StoreError::Unreachable(text) = &mut failure.error
             && is_unanswered
             && database.asks_for_direct_tls()
@@ -74,9 +74,11 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         return Err(failure);
     }
 
-    if all.address.count() > 1 && is_read_only(&mut open).map_err(|fault| fault.at_login(&host))? {
+    if all.address.host_count() > 1
+        && is_read_only(&mut open).map_err(|fault| fault.login_failure(&host))?
+    {
         let why = format!("none of {all} accepts writes: all are read-only; add the primary");
-        return Err(Failure {
+        return Err(ConnectFailure {
             error: StoreError::ReadOnly(why),
             cause: FailureKind::Replica,
         });
@@ -120,7 +122,9 @@ pub(super) fn log_in(
         ));
     }
 
-    open.send(|output| frontend::startup_message(database.startup(dial.server), output))?;
+    open.send(|output| {
+        frontend::startup_message(database.startup_parameters(dial.server), output)
+    })?;
     authenticate(open, database, dial)?;
 
     let mut defect = None;
@@ -134,7 +138,7 @@ pub(super) fn log_in(
                 if defect.is_none()
                     && let (Ok(name), Ok(value)) = (status.name(), status.value())
                 {
-                    defect = unfit(name, value, dial.server.is_examined);
+                    defect = unfit_reason(name, value, dial.server.is_examined);
                 }
             }
             Message::NoticeResponse(_) | Message::ReadyForQuery(_) => {}
@@ -150,7 +154,7 @@ pub(super) fn log_in(
 }
 
 /// Returns why a server that reports this parameter cannot keep locks.
-fn unfit(name: &str, value: &str, is_examined: bool) -> Option<String> {
+fn unfit_reason(name: &str, value: &str, is_examined: bool) -> Option<String> {
     let other = |name| format!("is {name}, where dblock's locks are untested; use PostgreSQL");
     match name {
         "crdb_version" => Some(other("CockroachDB")),
@@ -183,7 +187,7 @@ fn is_too_old(version: &str) -> bool {
 }
 
 /// Returns the server's next step in a login.
-fn step(open: &mut Connection) -> Result<Message, Fault> {
+fn next_login_message(open: &mut Connection) -> Result<Message, Fault> {
     loop {
         match open.receive()? {
             Message::NoticeResponse(_) => {}
@@ -203,26 +207,27 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
         ))
     });
 
-    let request = step(open)?;
+    let request = next_login_message(open)?;
     let method = match request {
         Message::AuthenticationSasl(_) => "scram-sha-256",
         Message::AuthenticationMd5Password(_) => "md5",
         Message::AuthenticationCleartextPassword => "password",
         _ => "none",
     };
-    if !database.allows(method) {
+    if !database.allows_auth_method(method) {
         let why = format!("offers the login method '{method}', which require_auth forbids");
         return Err(Fault::Unsuitable(why));
     }
 
     match request {
         Message::AuthenticationSasl(offer) => {
-            let offered: Vec<_> = offer.mechanisms().collect().map_err(invalid)?;
-            let binding = binding(&offered, open.stream.certificate(), database.binding)?;
+            let offered: Vec<_> = offer.mechanisms().collect().map_err(invalid_message)?;
+            let binding =
+                choose_channel_binding(&offered, open.stream.certificate(), database.binding)?;
             let nonce = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
-            scram(open, &Scram::new(binding, nonce), password?)?;
+            authenticate_with_scram(open, &Scram::new(binding, nonce), password?)?;
         }
-        _ if database.binding == Binding::Require => return Err(unsuitable(UNBOUND)),
+        _ if database.binding == BindingMode::Require => return Err(unsuitable(UNBOUND)),
         Message::AuthenticationOk => return Ok(()),
         Message::AuthenticationMd5Password(body) => {
             let hash = md5_hash(user.as_bytes(), password?.as_bytes(), body.salt());
@@ -242,27 +247,27 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
         _ => return Err(Fault::Invalid),
     }
 
-    match step(open)? {
+    match next_login_message(open)? {
         Message::AuthenticationOk => Ok(()),
         _ => Err(Fault::Invalid),
     }
 }
 
-fn binding(
+fn choose_channel_binding(
     offered: &[&str],
     certificate: Option<&[u8]>,
-    binding: Binding,
+    binding: BindingMode,
 ) -> Result<ChannelBinding, Fault> {
     let hash = match binding {
-        Binding::Disable => None,
-        Binding::Prefer | Binding::Require => {
+        BindingMode::Disable => None,
+        BindingMode::Prefer | BindingMode::Require => {
             certificate.and_then(|der| Certificate::new(der)?.end_point_hash())
         }
     };
 
     Ok(match hash {
         Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
-        _ if binding == Binding::Require => return Err(unsuitable(UNBOUND)),
+        _ if binding == BindingMode::Require => return Err(unsuitable(UNBOUND)),
         _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsuitable(UNSUPPORTED)),
         // Lets the server detect that its offer of channel binding was stripped in transit.
         Some(_) => ChannelBinding::Unrequested,
@@ -270,12 +275,16 @@ fn binding(
     })
 }
 
-fn scram(open: &mut Connection, scram: &Scram, password: &str) -> Result<(), Fault> {
+fn authenticate_with_scram(
+    open: &mut Connection,
+    scram: &Scram,
+    password: &str,
+) -> Result<(), Fault> {
     let first = scram.first_message();
     open.send(|out| frontend::sasl_initial_response(scram.mechanism(), first.as_bytes(), out))?;
 
     let unproven = "did not prove that it knows the password; check the address and any proxy";
-    let Message::AuthenticationSaslContinue(challenge) = step(open)? else {
+    let Message::AuthenticationSaslContinue(challenge) = next_login_message(open)? else {
         return Err(unsuitable(unproven));
     };
     let proof = scram.prove(password, challenge.data()).ok_or_else(|| {
@@ -286,7 +295,7 @@ fn scram(open: &mut Connection, scram: &Scram, password: &str) -> Result<(), Fau
     })?;
     open.send(|output| frontend::sasl_response(proof.message.as_bytes(), output))?;
 
-    match step(open)? {
+    match next_login_message(open)? {
         Message::AuthenticationSaslFinal(last) if last.data() == proof.expected.as_bytes() => {
             Ok(())
         }

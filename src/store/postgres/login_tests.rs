@@ -311,7 +311,7 @@ fn another_host_gets_a_cleartext_password_only_over_tls() {
             &dial,
             wants_tls,
         )
-        .map_err(|fault| fault.at_login(&database.server).error.to_string());
+        .map_err(|fault| fault.login_failure(&database.server).error.to_string());
 
         assert_outcome(outcome, expected, parameters);
         assert_eq!(

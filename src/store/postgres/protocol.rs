@@ -10,16 +10,16 @@ use fallible_iterator::FallibleIterator as _;
 use postgres_protocol::message::backend::{DataRowBody, Header, Message};
 use postgres_protocol::message::frontend;
 
-use super::error::{Fault, ServerError, invalid};
+use super::error::{Fault, ServerError, invalid_message};
 use crate::store::net::{Dial, Peer, Stream};
 use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock;
 
 /// Longest message in bytes. Another protocol's text, parsed as a header, gives a far greater
 /// length.
-const LONGEST: usize = 8 << 20;
+const MAX_MESSAGE_BYTES: usize = 8 << 20;
 /// The time limit for I/O that should not block.
-const MOMENT: Duration = Duration::from_millis(100);
+const NONBLOCKING_TIMEOUT: Duration = Duration::from_millis(100);
 /// The OID of PostgreSQL's type `boolean`.
 const BOOLEAN: u32 = 16;
 
@@ -70,7 +70,10 @@ impl Connection {
 
         match &answer {
             b"S" => {
-                let client = dial.server.tls.client(dial.peer.host_name(), false)?;
+                let client = dial
+                    .server
+                    .tls
+                    .client_connection(dial.peer.host_name(), false)?;
                 self.stream.set_tls(client);
             }
             b"N" => {}
@@ -108,11 +111,11 @@ impl Connection {
     pub(super) fn receive(&mut self) -> Result<Message, Fault> {
         let message = loop {
             // Check the length first: the library would allocate as much as the header claims.
-            let header = Header::parse(&self.input).map_err(invalid)?;
-            if header.is_some_and(|header| header.len() as usize > LONGEST) {
+            let header = Header::parse(&self.input).map_err(invalid_message)?;
+            if header.is_some_and(|header| header.len() as usize > MAX_MESSAGE_BYTES) {
                 return Err(Fault::Invalid);
             }
-            if let Some(message) = Message::parse(&mut self.input).map_err(invalid)? {
+            if let Some(message) = Message::parse(&mut self.input).map_err(invalid_message)? {
                 break message;
             }
 
@@ -162,13 +165,13 @@ impl Connection {
                         .fields()
                         .map(|field| Ok((field.name().to_owned(), field.type_oid())))
                         .unzip()
-                        .map_err(invalid)?;
+                        .map_err(invalid_message)?;
                     names = column_names.into();
                     types = column_types;
                 }
                 Message::DataRow(body) => rows.push(TextRow {
                     names: Arc::clone(&names),
-                    values: values(&body, &types).ok_or(Fault::Invalid)?,
+                    values: row_values(&body, &types).ok_or(Fault::Invalid)?,
                 }),
                 Message::NoticeResponse(body) => {
                     let notice = ServerError::read(body.fields())?;
@@ -177,7 +180,7 @@ impl Connection {
                     }
                 }
                 Message::CommandComplete(body) => {
-                    let tag = body.tag().map_err(invalid)?;
+                    let tag = body.tag().map_err(invalid_message)?;
                     if let ("COMMIT", Some(warning)) = (tag, warning.take()) {
                         return Err(Fault::Unconfirmed(warning));
                     }
@@ -198,7 +201,7 @@ impl Connection {
     }
 
     /// Waits for a notification, unless one has come since the last wait.
-    pub(super) fn notification(&mut self) -> Result<(), Fault> {
+    pub(super) fn await_notification(&mut self) -> Result<(), Fault> {
         while !mem::take(&mut self.is_notified) {
             self.receive()?;
         }
@@ -208,7 +211,7 @@ impl Connection {
     /// Reads what has arrived since the last exchange. A server that ends an idle session sends
     /// an error first, which would otherwise make the outcome of the next packet unknown.
     pub(super) fn is_alive(&mut self) -> bool {
-        self.stream.set_deadline(clock::now() + MOMENT);
+        self.stream.set_deadline(clock::now() + NONBLOCKING_TIMEOUT);
         while self.stream.has_input() {
             if self.receive().is_err() {
                 return false;
@@ -228,7 +231,7 @@ impl Connection {
     }
 }
 
-fn values(row: &DataRowBody, types: &[u32]) -> Option<Vec<Option<String>>> {
+fn row_values(row: &DataRowBody, types: &[u32]) -> Option<Vec<Option<String>>> {
     let ranges: Vec<_> = row.ranges().collect().ok()?;
     if ranges.len() != types.len() {
         return None;
@@ -260,7 +263,7 @@ impl AsMut<Stream> for Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         if self.is_ready {
-            self.stream.set_deadline(clock::now() + MOMENT);
+            self.stream.set_deadline(clock::now() + NONBLOCKING_TIMEOUT);
             self.send_fixed(frontend::terminate).ok();
         }
     }

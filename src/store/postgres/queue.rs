@@ -10,23 +10,25 @@
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
-use super::sql::{SQL, UNFLUSHED, begin_housekeeping, identifier};
+use super::sql::{SQL, UNFLUSHED, begin_housekeeping, quote_identifier};
 use crate::lock::{Holder, Key, Owner, Request, Waiter, millis};
 use crate::store::queue::{
     HEARTBEAT, LookPlan, POLL_OUTSIDE_QUEUE, Pace, Queue, QueueView, WaiterAhead, Wake,
-    poll_by_place,
+    poll_interval_for_place,
 };
-use crate::store::sql::{Handle, LockTable, Packet, Result, SqlClient, StatementResult, holders};
+use crate::store::sql::{
+    Handle, LockTable, Packet, Result, SqlClient, StatementResult, read_holders,
+};
 use crate::store::{Place, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::wake_socket::WakeSocket;
 
 /// How many of a key's waiters keep a connection.
-const CONNECTED: u64 = 64;
+const MAX_CONNECTED_WAITERS: u64 = 64;
 
 /// How many of a key's waiters keep a connection behind a pool, where each may occupy one of the
 /// pool's few connections to the server.
-const CONNECTED_TO_POOL: u64 = 8;
+const MAX_CONNECTED_TO_POOL: u64 = 8;
 
 /// The longest pause behind a pool, for each place in the queue.
 const POLL_BEHIND_POOL: Duration = Duration::from_millis(250);
@@ -57,7 +59,7 @@ pub(super) struct PostgresQueue {
 }
 
 /// A row of the table of waiters.
-struct Listed {
+struct ListedWaiter {
     waiter: WaiterAhead,
     /// The server process that listens for it.
     backend: Option<i32>,
@@ -73,7 +75,7 @@ impl PostgresQueue {
 
     /// Records the request's terms. If the request has to yield to earlier waiters, returns an SQL
     /// condition that is true if there are any.
-    pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
+    pub(super) fn note_request(&mut self, request: &Request) -> Option<String> {
         self.shared.terms = request.terms;
         let yields_once = std::mem::take(&mut self.yields_once);
         let was_unreadable = std::mem::take(&mut self.is_unreadable);
@@ -87,7 +89,7 @@ impl PostgresQueue {
             Some(waiter) => format!("{IS_PRESENT} AND {}", is_ahead_of(waiter)),
             None => IS_PRESENT.to_owned(),
         };
-        let waiters = from_waiters(&request.key);
+        let waiters = from_waiters_clause(&request.key);
         Some(format!("EXISTS (SELECT {waiters} AND {goes_first})"))
     }
 
@@ -117,40 +119,44 @@ impl PostgresQueue {
         let mut renews = plan.renews;
         if !plan.sleep.is_zero() {
             if std::mem::take(&mut renews) {
-                let packet = self.renewal(client, waiter)?;
+                let packet = self.renewal_packet(client, waiter)?;
                 client.exchange(&packet).into_results()?;
             }
             client.sleep(plan.sleep)?;
         }
 
         let mut packet = if renews || self.had_room_at.is_none() {
-            self.renewal(client, waiter)?
+            self.renewal_packet(client, waiter)?
         } else {
             Packet::default()
         };
-        let select_rows = ReconnectingClient::select_locks(&SQL.of_keys([&waiter.key]));
+        let select_rows = ReconnectingClient::select_locks(&SQL.matches_keys([&waiter.key]));
         let queue = packet.push(format!(
             "SELECT waiter_id, seen, {}-since AS waiting_ms, backend, {IS_PRESENT} AS is_present {} ORDER BY place",
  SQL.clock,
-            from_waiters(&waiter.key)
+            from_waiters_clause(&waiter.key)
         ));
         let rows = packet.push(&select_rows);
         let exchange = client.exchange(&packet);
 
         // An account that may not use the waiter table waits outside the queue.
         if let Some(StoreError::Denied(_) | StoreError::Schema(_)) = exchange.error {
-            let rows = holders(&client.ask(select_rows)?)?;
+            let rows = read_holders(&client.ask(select_rows)?)?;
             self.shown_as = None;
-            return Ok(outside_queue(rows));
+            return Ok(view_outside_queue(rows));
         }
 
-        let rows = holders(exchange.answer(rows)?)?;
+        let rows = read_holders(exchange.answer(rows)?)?;
         let all = read_waiters(exchange.answer(queue)?)?;
         self.view(client, waiter, rows, all)
     }
 
     /// Returns a packet that writes the waiter's row, and listens for it.
-    fn renewal(&mut self, client: &mut ReconnectingClient, waiter: &Waiter) -> Result<Packet> {
+    fn renewal_packet(
+        &mut self,
+        client: &mut ReconnectingClient,
+        waiter: &Waiter,
+    ) -> Result<Packet> {
         self.shown_as = Some(waiter.id.clone());
         let is_room_known = self
             .had_room_at
@@ -158,10 +164,10 @@ impl PostgresQueue {
         if !is_room_known || self.is_far {
             self.had_room_at = client.has_room()?.then(clock::now);
         }
-        let listens = self.listens(client)?;
+        let listens = self.can_listen(client)?;
 
         let backend = if listens { "pg_backend_pid()" } else { "NULL" };
-        let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
+        let show = SQL.upsert_waiter(waiter, Some(("backend", backend.to_owned())));
         let mut packet = Packet::default();
         packet.push(UNFLUSHED);
         packet.push(format!("{show},backend=excluded.backend"));
@@ -172,7 +178,7 @@ impl PostgresQueue {
         Ok(packet)
     }
 
-    fn listens(&self, client: &mut ReconnectingClient) -> Result<bool> {
+    fn can_listen(&self, client: &mut ReconnectingClient) -> Result<bool> {
         Ok(self.is_ordered && !self.is_far && !client.is_pooled()?)
     }
 
@@ -181,7 +187,7 @@ impl PostgresQueue {
         client: &mut ReconnectingClient,
         waiter: &Waiter,
         rows: Vec<Holder>,
-        mut all: Vec<Listed>,
+        mut all: Vec<ListedWaiter>,
     ) -> Result<QueueView> {
         let waiting = count_present(&all);
         let index = all.iter().position(|row| row.waiter.id == waiter.id);
@@ -192,9 +198,9 @@ impl PostgresQueue {
 
         // Recognising Pgpool-II takes queries, so that comes last.
         self.is_far = self.had_room_at.is_none()
-            || ahead >= CONNECTED
-            || (ahead >= CONNECTED_TO_POOL && (client.is_pooled()? || client.is_pgpool()?));
-        let listens = self.listens(client)?;
+            || ahead >= MAX_CONNECTED_WAITERS
+            || (ahead >= MAX_CONNECTED_TO_POOL && (client.is_pooled()? || client.is_pgpool()?));
+        let listens = self.can_listen(client)?;
         // The row has to say which session listens, if any.
         let backend = if listens { client.process } else { None };
 
@@ -202,7 +208,7 @@ impl PostgresQueue {
             place,
             needs_renewal: own_backend != Some(backend),
             is_far: self.is_far,
-            ..outside_queue(rows)
+            ..view_outside_queue(rows)
         };
         if !self.is_ordered {
             return Ok(unordered);
@@ -211,7 +217,7 @@ impl PostgresQueue {
         let wake = if listens {
             Wake::BY_SERVER
         } else if self.is_far {
-            Wake::Polls(poll_by_place(ahead))
+            Wake::Polls(poll_interval_for_place(ahead))
         } else {
             Wake::Polls(POLL_BEHIND_POOL * (1 + ahead as u32))
         };
@@ -225,7 +231,7 @@ impl PostgresQueue {
 }
 
 /// Returns the view of a waiter that keeps no order.
-fn outside_queue(rows: Vec<Holder>) -> QueueView {
+fn view_outside_queue(rows: Vec<Holder>) -> QueueView {
     QueueView {
         rows,
         place: None,
@@ -237,7 +243,7 @@ fn outside_queue(rows: Vec<Holder>) -> QueueView {
     }
 }
 
-fn read_waiters(answer: &StatementResult) -> Result<Vec<Listed>> {
+fn read_waiters(answer: &StatementResult) -> Result<Vec<ListedWaiter>> {
     answer.read(|row| {
         let waiter = WaiterAhead {
             id: Owner::from_store(row.text("waiter_id")?),
@@ -245,28 +251,28 @@ fn read_waiters(answer: &StatementResult) -> Result<Vec<Listed>> {
             waiting: millis(row.number("waiting_ms")?),
             is_disconnected: row.count("is_present")? == 0,
         };
-        let backend = row.optional("backend")?;
-        Ok(Listed { waiter, backend })
+        let backend = row.optional_number("backend")?;
+        Ok(ListedWaiter { waiter, backend })
     })
 }
 
-fn count_present(rows: &[Listed]) -> u64 {
+fn count_present(rows: &[ListedWaiter]) -> u64 {
     let present = rows.iter().filter(|row| !row.waiter.is_disconnected);
     present.count() as u64
 }
 
 fn channel(waiter: &Owner) -> String {
-    identifier(&format!("dblock_{waiter}"))
+    quote_identifier(&format!("dblock_{waiter}"))
 }
 
 /// Returns the FROM and WHERE of a key's waiters.
-fn from_waiters(key: &Key) -> String {
+fn from_waiters_clause(key: &Key) -> String {
     format!("FROM dblock.waiter WHERE {}", SQL.is_waiting(Some(key)))
 }
 
 /// Everybody is ahead of a waiter without a row.
 fn is_ahead_of(waiter: &Owner) -> String {
-    let id = SQL.text(waiter.as_str());
+    let id = SQL.text_literal(waiter.as_str());
     format!("(place<(SELECT place FROM dblock.waiter WHERE waiter_id={id})) IS NOT FALSE")
 }
 
@@ -275,7 +281,7 @@ fn pass_over(waiters: &[WaiterAhead]) -> String {
     format!(
         "UPDATE dblock.waiter SET backend=0 WHERE waiter_id IN (SELECT waiter_id FROM dblock.waiter \
          WHERE {} FOR UPDATE SKIP LOCKED) RETURNING {NOTIFY}",
-        SQL.of_unchanged_waiters(waiters)
+        SQL.matches_unchanged_waiters(waiters)
     )
 }
 
@@ -286,7 +292,7 @@ pub(super) fn wake(key: &Key, packet: &mut Packet) -> Handle {
     packet.push(format!(
         "SELECT waiter_id, CASE WHEN place=min(place) OVER () THEN {NOTIFY} END \
          FROM (SELECT waiter_id, place {} AND {IS_PRESENT} ORDER BY place LIMIT 3) AS front",
-        from_waiters(key)
+        from_waiters_clause(key)
     ))
 }
 

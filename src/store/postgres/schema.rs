@@ -8,10 +8,11 @@ use std::sync::LazyLock;
 use super::client::ReconnectingClient;
 use super::database::user;
 use super::error::without_advice;
-use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMED, identifier};
+use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMING_COMMENT, quote_identifier};
 use crate::store::phrases::{DOES_NOT_EXIST, RUN_INIT};
 use crate::store::sql::{
-    self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow, statements,
+    self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow,
+    split_statements,
 };
 use crate::store::{Finding, Initialized, StoreError};
 
@@ -25,7 +26,7 @@ pub(super) const LOCKS: &str = "dblock.lock";
 const VERSION: &str = "dblock schema version ";
 
 pub(super) fn enable_trimming() -> String {
-    format!("COMMENT ON TABLE dblock.history IS {TRIMMED}")
+    format!("COMMENT ON TABLE dblock.history IS {TRIMMING_COMMENT}")
 }
 
 /// The unique keys of the lock table, and what fails without each.
@@ -37,12 +38,12 @@ const KEYS: [(&str, &str); 2] = [
     ),
 ];
 
-static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| statements(SCHEMA));
+static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| split_statements(SCHEMA));
 
 /// Returns a script for psql that creates the database, the tables, and the account of `user`
 /// with its rights. A new account has no password, because that does not belong in a script.
 pub(super) fn script(database: &str, user: Option<&str>) -> String {
-    let name = identifier(database);
+    let name = quote_identifier(database);
     let create_database = unless_exists(
         &format!("CREATE DATABASE {name} ENCODING UTF8 TEMPLATE template0"),
         "pg_database WHERE datname",
@@ -64,7 +65,7 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
         return begin + SCHEMA + &trim;
     };
 
-    let role = identifier(user);
+    let role = quote_identifier(user);
     let create_role = unless_exists(
         &format!("CREATE ROLE {role} LOGIN"),
         "pg_roles WHERE rolname",
@@ -82,8 +83,8 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
 /// Makes psql execute `statement` unless a catalog has `name`. `catalog` includes the column to
 /// compare, as in `pg_roles WHERE rolname`.
 fn unless_exists(statement: &str, catalog: &str, name: &str) -> String {
-    let statement = SQL.text(statement);
-    let name = SQL.text(name);
+    let statement = SQL.text_literal(statement);
+    let name = SQL.text_literal(name);
     format!("SELECT {statement}\n  WHERE NOT EXISTS (SELECT FROM {catalog}={name}) \\gexec")
 }
 
@@ -92,12 +93,12 @@ fn connect_command(database: &str) -> String {
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     if is_plain {
-        return format!("\\connect {}", identifier(database));
+        return format!("\\connect {}", quote_identifier(database));
     }
 
     // psql has its own syntax for arguments, and takes a name with `=` for a list of settings.
     let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
-    let target = SQL.text(&format!("dbname='{escaped}'"));
+    let target = SQL.text_literal(&format!("dbname='{escaped}'"));
     format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
 }
 
@@ -125,7 +126,7 @@ impl Column {
         }
 
         Some(Self {
-            table: created_by(statement),
+            table: created_object_name(statement),
             name,
             definition: rest.trim().trim_end_matches(','),
         })
@@ -157,10 +158,10 @@ impl Column {
 
         let must = if found_kind != Some(kind) {
             &format!("be {kind}")
-        } else if self.definition.contains("COLLATE") && !is(found, "is_bytewise") {
+        } else if self.definition.contains("COLLATE") && !is_true(found, "is_bytewise") {
             "have the collation \"C\""
         } else {
-            match (self.is_nullable(), is(found, "attnotnull")) {
+            match (self.is_nullable(), is_true(found, "attnotnull")) {
                 (true, true) => "allow NULL",
                 (false, false) => "not allow NULL",
                 _ => return None,
@@ -171,18 +172,18 @@ impl Column {
 }
 
 /// Returns the bare name after `CREATE ... IF NOT EXISTS`.
-fn created_by(statement: &str) -> &str {
+fn created_object_name(statement: &str) -> &str {
     let name = statement.split(' ').nth(5).unwrap_or_default();
     name.trim_start_matches(SQL.prefix)
 }
 
-fn is(row: &TextRow, column: &str) -> bool {
+fn is_true(row: &TextRow, column: &str) -> bool {
     row.get(column) == Some("1")
 }
 
 /// Returns the queries for [`judge`]. They lock no table of dblock's and need no privilege. They
 /// avoid joins, which take a new session longer to plan than the whole attempt.
-pub(super) fn describe() -> [String; 3] {
+pub(super) fn schema_queries() -> [String; 3] {
     let class = "FROM pg_class WHERE relname='lock' AND relnamespace=to_regnamespace('dblock')";
     [
         format!(
@@ -202,7 +203,7 @@ pub(super) fn describe() -> [String; 3] {
 }
 
 /// Fails if the lock table does not guarantee mutual exclusion, or would refuse a lease.
-pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
+pub(super) fn judge_lock_table([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
     let Some(table) = table.rows.first() else {
         return Err(StoreError::Schema(format!(
             "the table {LOCKS} {DOES_NOT_EXIST}: {RUN_INIT}"
@@ -232,7 +233,7 @@ pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()>
 
 fn table_fault(table: &TextRow) -> Option<String> {
     let fault = match (table.get("relkind"), table.get("relpersistence")) {
-        _ if is(table, "relrowsecurity") => {
+        _ if is_true(table, "relrowsecurity") => {
             "has row security, which may hide leases: DISABLE ROW LEVEL SECURITY"
         }
         (Some("r"), Some("p")) => return None,
@@ -280,8 +281,8 @@ fn addable_column_fault(found: &[TextRow]) -> Option<String> {
 /// Reports a column that is not dblock's, if an INSERT cannot leave it out.
 fn foreign_column_fault(found: &TextRow, wanted: &[Column]) -> Option<String> {
     let name = found.get("attname")?;
-    let has_default = is(found, "atthasdef") || found.get("attidentity") != Some("");
-    let needs_value = is(found, "attnotnull") && !has_default;
+    let has_default = is_true(found, "atthasdef") || found.get("attidentity") != Some("");
+    let needs_value = is_true(found, "attnotnull") && !has_default;
     if !needs_value || wanted.iter().any(|want| want.name == name) {
         return None;
     }
@@ -296,7 +297,7 @@ fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
     for (key, otherwise) in KEYS {
         let has_key = found
             .iter()
-            .any(|index| is(index, "is_sound") && indexed_columns(index, columns) == key);
+            .any(|index| is_true(index, "is_sound") && indexed_columns(index, columns) == key);
         if !has_key {
             return Some(format!(
                 "the table {LOCKS} needs a valid unique key ({key}), or {otherwise}"
@@ -327,18 +328,18 @@ fn indexed_columns(index: &TextRow, columns: &[TextRow]) -> String {
 }
 
 /// Judges the lock table.
-pub(super) fn check(client: &mut ReconnectingClient) -> Result<()> {
-    let answers = client.exchange_all(&describe())?;
-    judge([&answers[0], &answers[1], &answers[2]])
+pub(super) fn check_lock_table(client: &mut ReconnectingClient) -> Result<()> {
+    let answers = client.exchange_all(&schema_queries())?;
+    judge_lock_table([&answers[0], &answers[1], &answers[2]])
 }
 
 /// The missing objects and columns.
-struct Missing {
+struct MissingParts {
     objects: Vec<Addition>,
     columns: Vec<Addition>,
 }
 
-fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
+fn find_missing(client: &mut ReconnectingClient) -> Result<MissingParts> {
     let found = client.ask(
         "SELECT nspname, relname, attname FROM pg_namespace AS n \
          LEFT JOIN pg_class AS c ON relnamespace=n.oid LEFT JOIN pg_attribute ON attrelid=c.oid \
@@ -348,7 +349,7 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
 
     let mut objects = Vec::new();
     for statement in STATEMENTS.iter() {
-        let name = created_by(statement);
+        let name = created_object_name(statement);
         if !catalog.has_object(name) {
             objects.push(Addition {
                 name: SQL.table(name),
@@ -364,7 +365,7 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
         }
     }
 
-    Ok(Missing { objects, columns })
+    Ok(MissingParts { objects, columns })
 }
 
 /// What the server has of the schema `dblock`: a row for each column of each object in it.
@@ -395,21 +396,21 @@ pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
 
 /// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
 pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<Finding>> {
-    let Missing { objects, columns } = missing(client)?;
+    let MissingParts { objects, columns } = find_missing(client)?;
     let additions = Vec::from_iter(columns.into_iter().chain(objects));
     // A session that waits for a table blocks all later ones, including renewals.
     let preamble = ["SET lock_timeout='1s'".to_owned()];
-    let remedy = sql::for_administrator(&preamble, &additions);
-    Ok(sql::incomplete(&additions, remedy))
+    let remedy = sql::administrator_advice(&preamble, &additions);
+    Ok(sql::incomplete_schema_finding(&additions, remedy))
 }
 
 /// Adds what is missing and touches nothing else, so that an account without the right to
 /// create anything can repeat `dblock init`.
 pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
-    let Missing {
+    let MissingParts {
         mut objects,
         columns,
-    } = missing(client)?;
+    } = find_missing(client)?;
     let is_history_new = objects
         .iter()
         .any(|object| object.name == SQL.table("history"));
@@ -453,7 +454,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
             }
             Err(StoreError::Denied(why)) if steps[0].statement.starts_with("CREATE SCHEMA") => {
                 let why = without_advice(&why);
-                let owner = identifier(user(&client.database.server));
+                let owner = quote_identifier(user(&client.database.server));
                 return Err(StoreError::Denied(format!(
                     "{why}; the tables must be in the schema dblock, so ask an administrator \
                      for: CREATE SCHEMA dblock AUTHORIZATION {owner}"
@@ -463,7 +464,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         }
     }
 
-    check(client)?;
+    check_lock_table(client)?;
     Ok(state)
 }
 

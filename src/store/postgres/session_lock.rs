@@ -39,7 +39,7 @@ pub(super) fn take(
     let idle = ttl.get().as_millis().min(i32::MAX.unsigned_abs().into());
     let lock = format!(
         "SELECT set_config('idle_session_timeout','{idle}',false) WHERE pg_try_advisory_lock({})",
-        number(key, slot)
+        advisory_lock_number(key, slot)
     );
     Ok(!client.ask(lock)?.rows.is_empty())
 }
@@ -69,7 +69,7 @@ pub(super) fn locking_session(
     client: &mut ReconnectingClient,
     grant: &Grant,
 ) -> Result<Option<LockingSession>> {
-    let number = number(&grant.key, grant.slot);
+    let number = advisory_lock_number(&grant.key, grant.slot);
     let answer = client.ask(format!("{LOCKERS_OF}=int8send({number})"))?;
     Ok(answer.cell(0).map(|id| LockingSession {
         id,
@@ -83,7 +83,7 @@ pub(super) const UNLOCK: &str =
     "SELECT pg_advisory_unlock_all(), set_config('idle_session_timeout',NULL,false)";
 
 /// Hosts of all versions have to agree on this number.
-fn number(key: &Key, slot: u16) -> i64 {
+fn advisory_lock_number(key: &Key, slot: u16) -> i64 {
     let hash = digest(&SHA256, format!("{PREFIX}{slot}:{key}").as_bytes());
     i64::from_be_bytes(std::array::from_fn(|at| hash.as_ref()[at]))
 }

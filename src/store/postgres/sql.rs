@@ -33,12 +33,12 @@ fn unhex(digits: &str) -> String {
     format!("convert_from(decode('{without_nul}','hex'),'UTF8')")
 }
 
-pub(super) fn identifier(name: &str) -> String {
+pub(super) fn quote_identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// The comment on the history table that lets runs delete old entries.
-pub(super) const TRIMMED: &str = "'dblock: runs delete old entries'";
+pub(super) const TRIMMING_COMMENT: &str = "'dblock: runs delete old entries'";
 
 /// Makes a transaction give up soon if what it needs is locked.
 pub(super) const SHORT_LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout=200";
@@ -63,7 +63,8 @@ impl Tables for ReconnectingClient {
 
     fn is_trimming_enabled(&mut self) -> bool {
         let table = "to_regclass('dblock.history')";
-        let query = format!("SELECT 1 WHERE obj_description({table},'pg_class')={TRIMMED}");
+        let query =
+            format!("SELECT 1 WHERE obj_description({table},'pg_class')={TRIMMING_COMMENT}");
         self.ask(query).is_ok_and(|found| !found.rows.is_empty())
     }
 

@@ -15,12 +15,12 @@ use crate::lock::{
 use crate::store::parts::{Admin, Link, Locks, Waiters};
 use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_in_queue};
 use crate::store::sql::{
-    self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
-    StatementResult, Success, Tables, holders, read_row,
+    self, Exchange, Handle, LastRecords, LockTable, OnSuccessRow, Packet, Result, SqlClient,
+    SqlState, SqlStore, StatementResult, Tables, read_holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
-    Released, Renewed, Revive, SWEEP, StoreError, Swept, Waited,
+    Released, Renewed, Revive, SWEEP_BATCH_SIZE, StoreError, Swept, Waited,
 };
 use crate::system::clock::Tick;
 
@@ -57,21 +57,21 @@ impl PostgresStore {
         sql::acquire(request, |success| self.attempt(request, success))
     }
 
-    fn attempt(&mut self, request: &Request, success: Success) -> Result<Acquired> {
+    fn attempt(&mut self, request: &Request, success: OnSuccessRow) -> Result<Acquired> {
         self.state.decision.forget_rows();
         let key = &request.key;
         let mut packet = Packet::default();
         let described =
-            (!self.is_checked).then(|| schema::describe().map(|query| packet.push(query)));
+            (!self.is_checked).then(|| schema::schema_queries().map(|query| packet.push(query)));
         packet.commit();
 
         // A transaction of its own, because one that locks two rows could deadlock.
         if !request.former.is_empty() {
-            packet.push(locks::vacate(&SQL.of_owners(key, &request.former)));
+            packet.push(locks::vacate(&SQL.matches_owners(key, &request.former)));
         }
         packet.commit();
 
-        let others_wait = self.queue.ask_for(request);
+        let others_wait = self.queue.note_request(request);
         let queued = others_wait
             .as_ref()
             .map(|condition| packet.push(format!("SELECT 1 WHERE {condition}")));
@@ -82,11 +82,11 @@ impl PostgresStore {
             None
         };
         let unless = others_wait.as_deref().unwrap_or("FALSE");
-        let take = packet.push(locks::take(request, success, unless));
+        let take = packet.push(locks::take_slot(request, success, unless));
 
         // Read the rows after the commit, so that of two conflicting grants, one sees the other.
         packet.commit();
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
         let rivals = if sql::is_for_a_job(request) {
             Some(packet.push(locks::highest_rival_token(request)))
         } else {
@@ -98,7 +98,7 @@ impl PostgresStore {
         // error.
         if let Some(described) = described {
             let [table, columns, keys] = described.map(|query| exchange.answer(query));
-            let verdict = schema::judge([table?, columns?, keys?]);
+            let verdict = schema::judge_lock_table([table?, columns?, keys?]);
             if verdict.is_err() && exchange.get(take).is_some() {
                 // Undo the grant. The schema error is returned even if that fails.
                 self.forget(key, slice::from_ref(&request.owner)).ok();
@@ -107,7 +107,7 @@ impl PostgresStore {
             self.is_checked = true;
         }
 
-        if queued.is_some_and(|query| exchange.failed_at(query).is_some()) {
+        if queued.is_some_and(|query| exchange.error_code_at(query).is_some()) {
             // An unreadable waiter table must not prevent a grant.
             self.queue.is_unreadable = true;
             if let Some(StoreError::Denied(_) | StoreError::Schema(_)) = exchange.error {
@@ -119,8 +119,8 @@ impl PostgresStore {
         exchange.answer(take)?;
         let found = exchange
             .answer(rows)
-            .and_then(holders)
-            .map_err(sql::after_grant)?;
+            .and_then(read_holders)
+            .map_err(sql::error_after_grant)?;
         let Some(own) = found.iter().find(|row| row.grant.owner == request.owner) else {
             let waiters = queued.and_then(|query| exchange.get(query));
             if waiters.is_some_and(|waiters| !waiters.rows.is_empty()) {
@@ -132,11 +132,14 @@ impl PostgresStore {
 
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
-        match (Acquired::granted(grant, request, found), rivals) {
+        match (Acquired::from_grant(grant, request, found), rivals) {
             (Acquired::Granted(grant), Some(rivals)) => {
-                let highest = exchange.answer(rivals).map_err(sql::after_grant)?.cell(0);
+                let highest = exchange
+                    .answer(rivals)
+                    .map_err(sql::error_after_grant)?
+                    .cell(0);
                 match highest {
-                    Some(token) => self.follow_rivals(request, grant, Token(token)),
+                    Some(token) => self.complete_grant_after_rivals(request, grant, Token(token)),
                     None => Ok(Acquired::Granted(grant)),
                 }
             }
@@ -148,7 +151,7 @@ impl PostgresStore {
     /// The grant has not replaced their rows, so it still has to wait for their fences. Its token
     /// may also need raising, because a rival may have acquired and released the key between the
     /// choice of the token and the commit.
-    fn follow_rivals(
+    fn complete_grant_after_rivals(
         &mut self,
         request: &Request,
         mut grant: Grant,
@@ -167,12 +170,12 @@ impl PostgresStore {
             // A fence has outlasted the call, so undo the grant. The attempt then fails as if the
             // fence were in its own slot, and a waiter goes on waiting.
             Err(error @ StoreError::Transient(_)) => {
-                let vacate = locks::vacate(&SQL.of_grant(&grant));
-                self.client.ask(vacate).map_err(sql::after_grant)?;
+                let vacate = locks::vacate(&SQL.matches_grant(&grant));
+                self.client.ask(vacate).map_err(sql::error_after_grant)?;
                 self.client.dialer.is_holding = false;
                 return Err(error);
             }
-            Err(error) => return Err(sql::after_grant(error)),
+            Err(error) => return Err(sql::error_after_grant(error)),
         };
 
         if is_overtaken {
@@ -214,7 +217,7 @@ impl PostgresStore {
             None => packet.push(vacate),
         };
         let closed = match (end, last) {
-            (End::Finished { succeeded }, None) => packet.push(SQL.close(grant, succeeded)),
+            (End::Finished { succeeded }, None) => packet.push(SQL.close_lease(grant, succeeded)),
             _ => vacated,
         };
 
@@ -233,7 +236,7 @@ impl PostgresStore {
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
         let history_failed = recorded
             .into_iter()
-            .any(|entry| hit_short_timeout || exchange.failed_at(entry).is_some());
+            .any(|entry| hit_short_timeout || exchange.error_code_at(entry).is_some());
         if history_failed {
             if last.is_some() {
                 return Ok(false);
@@ -281,7 +284,7 @@ impl PostgresStore {
         };
 
         let mut queries = vec![SHORT_LOCK_TIMEOUT.to_owned()];
-        queries.extend(SQL.oldest(&latest.grant.key, keep));
+        queries.extend(SQL.select_oldest(&latest.grant.key, keep));
         let old = self.client.select(&queries, |row| row.entry())?;
         self.client.trim(old, latest, self.state.retention)
     }
@@ -295,13 +298,13 @@ impl Locks for PostgresStore {
 
         self.locked_by = None;
         if !session_lock::take(&mut self.client, &request.key, request.slot, request.ttl)? {
-            self.queue.ask_for(request);
+            self.queue.note_request(request);
             let rows = self.holders(Some(&request.key))?;
-            return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
+            return Ok(Acquired::Busy(sql::show_as_held(rows, request.slot)));
         }
 
         let answer = self.acquire_lease(request).and_then(|answer| {
-            sql::unless_rival_is_locked(answer, request, |slots| {
+            sql::contest_if_rival_locked(answer, request, |slots| {
                 session_lock::is_any_locked(&mut self.client, &request.key, slots)
             })
         });
@@ -318,7 +321,7 @@ impl Locks for PostgresStore {
         let key = &grant.key;
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
         // A writer that renews its intent is still waiting.
         let left = if grant.slot == INTENT_SLOT {
             None
@@ -327,7 +330,7 @@ impl Locks for PostgresStore {
         };
         let recorded = if let Some(entry) = &self.state.predecessor {
             begin_housekeeping(&mut packet);
-            Some(packet.push(history::record(entry)))
+            Some(packet.push(history::insert_entry(entry)))
         } else {
             None
         };
@@ -354,14 +357,14 @@ impl Locks for PostgresStore {
             };
         }
 
-        match exchange.answer(rows).and_then(holders) {
+        match exchange.answer(rows).and_then(read_holders) {
             Err(_) if extended => Ok(Renewed::Extended),
-            rows => sql::renewed(grant, revive, extended, rows?, &self.client),
+            rows => sql::judge_renewal(grant, revive, extended, rows?, &self.client),
         }
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        self.release_after(None, grant, end, entry)
+        self.release_with_last_records(None, grant, end, entry)
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
@@ -374,7 +377,7 @@ impl Locks for PostgresStore {
         }
 
         let mut packet = Packet::default();
-        let vacated = packet.push(locks::vacate(&SQL.of_owners(key, owners)));
+        let vacated = packet.push(locks::vacate(&SQL.matches_owners(key, owners)));
         let left = match &self.queue.shown_as {
             Some(waiter) if owners.contains(waiter) => self.queue.leave(key, &mut packet),
             _ => None,
@@ -392,31 +395,31 @@ impl Locks for PostgresStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let query = ReconnectingClient::select_locks(&SQL.of_keys(key));
-        holders(&self.client.ask(query)?)
+        let query = ReconnectingClient::select_locks(&SQL.matches_keys(key));
+        read_holders(&self.client.ask(query)?)
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
         self.client.dialer.peek_deadline = Some(deadline);
         let answer = self
             .client
-            .ask(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+            .ask(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
         self.client.dialer.peek_deadline = None;
-        holders(&answer.ok()?).ok()
+        read_holders(&answer.ok()?).ok()
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.client.page(after, limit)
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
         self.client
-            .ask(locks::block(key, length, claimant))
+            .ask(locks::block(key, duration, claimant))
             .map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let delete_any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
+        let delete_any = SQL.delete_locks(&SQL.matches_slot(key, BLOCK_SLOT));
         let mut packet = Packet::default();
         let in_force = packet.push(format!("{delete_any} AND expire_at>{NOW}"));
         packet.push(delete_any);
@@ -469,15 +472,15 @@ impl Admin for PostgresStore {
         let counts: Vec<_> = answers.iter().map(|answer| answer.affected).collect();
         let deleted = counts[3];
         let vacated = answers[4].read(read_row)?;
-        let mut swept = Swept::of(&counts[..3], vacated.len(), vacated.into_iter());
+        let mut swept = Swept::from_counts(&counts[..3], vacated.len(), vacated.into_iter());
         swept.closed += deleted;
-        swept.more |= deleted == u64::from(SWEEP);
+        swept.more |= deleted == u64::from(SWEEP_BATCH_SIZE);
 
         if self.has_history && !swept.expired.is_empty() {
             let mut insertions = Vec::new();
             for row in &swept.expired {
                 let entry = Entry::reported_by_others(row, Ending::Expired, None);
-                insertions.push(history::record(&entry));
+                insertions.push(history::insert_entry(&entry));
             }
             self.client.exchange_all(&insertions)?;
         }
@@ -525,13 +528,13 @@ impl Drop for PostgresStore {
 
 impl Link for PostgresStore {
     fn prepare(&mut self) {
-        self.client.prepare();
+        self.client.connect_early();
     }
 
     fn rest(&mut self) {
         self.record_predecessor();
         if !self.client.database.locks_session {
-            self.client.rest();
+            self.client.disconnect_if_crowded();
         }
     }
 
@@ -563,7 +566,11 @@ impl SqlStore for PostgresStore {
         &mut self.state
     }
 
-    fn for_state<T>(&mut self, _: bool, calls: impl FnOnce(&mut ReconnectingClient) -> T) -> T {
+    fn with_state_client<T>(
+        &mut self,
+        _: bool,
+        calls: impl FnOnce(&mut ReconnectingClient) -> T,
+    ) -> T {
         calls(&mut self.client)
     }
 
@@ -572,11 +579,11 @@ impl SqlStore for PostgresStore {
     }
 
     fn insert_entry(&self, entry: &Entry) -> String {
-        history::record(entry)
+        history::insert_entry(entry)
     }
 
     fn select_keys(after: Option<&Key>, limit: u32) -> String {
-        history::keys(after, limit)
+        history::select_keys(after, limit)
     }
 
     fn mark_for_trimming() -> String {
@@ -594,7 +601,7 @@ impl SqlStore for PostgresStore {
             .any(|row| row.get("attname") == Some(name))
     }
 
-    fn release_after(
+    fn release_with_last_records(
         &mut self,
         last: Option<&LastRecords<'_>>,
         grant: &Grant,
@@ -606,10 +613,10 @@ impl SqlStore for PostgresStore {
         if self.has_history {
             if let Some(entry) = entry {
                 let context = last.and_then(|last| last.context);
-                entries.push(history::record_with(entry, context));
+                entries.push(history::insert_entry_with_context(entry, context));
             }
             if let Some(predecessor) = &self.state.predecessor {
-                entries.push(history::record(predecessor));
+                entries.push(history::insert_entry(predecessor));
             }
         }
 

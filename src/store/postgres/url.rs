@@ -2,10 +2,11 @@
 
 use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
 use crate::store::net::{
-    UrlSyntax, decode, numbered_pairs, parse_pair, parse_port, split_checked, unknown_parameter,
+    UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode, split_checked,
+    unknown_parameter,
 };
 use crate::store::{Secret, UrlError, UrlFields};
-use crate::url::{UrlParts, normalise};
+use crate::url::{UrlParts, normalise_parameter_name};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",
@@ -43,7 +44,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     let mut named_hosts = Vec::new();
     for (number, pair) in numbered_pairs(query) {
         let (name, value) = parse_pair(pair)?;
-        match (&*normalise(&name), &*value) {
+        match (&*normalise_parameter_name(&name), &*value) {
             ("host", _) => named_hosts.push(value),
             ("port", _) => own.push((Port, value)),
             ("dbname", _) => own.push((Database, value)),
@@ -74,7 +75,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     own.push((Host, named_hosts.join(",")));
     own.retain(|(_, text)| !text.is_empty());
     for (_, text) in &own {
-        Secret::reject_in(text)?;
+        Secret::reject_embedded_password(text)?;
     }
 
     // The common parser only checks the hosts, and rejects a port without a host.
@@ -92,5 +93,5 @@ fn host_and_port(hosts: &str) -> Result<Vec<(Field, String)>, String> {
         Some((host, port)) if !host.contains(',') && parse_port(port).is_some() => (host, port),
         _ => (hosts, ""),
     };
-    Ok(vec![(Host, decode(host)?), (Port, port.to_owned())])
+    Ok(vec![(Host, percent_decode(host)?), (Port, port.to_owned())])
 }

@@ -27,9 +27,9 @@ use crate::lock::{Demand, Holder, Owner, State, Terms, Waiter};
 use crate::store::{Place, Result, Turn, Waited};
 use crate::system::clock::{self, Tick};
 
-pub(crate) use timers::{POLL, POLL_OUTSIDE_QUEUE, poll_by_place};
+pub(crate) use timers::{POLL, POLL_OUTSIDE_QUEUE, poll_interval_for_place};
 pub(super) use {
-    timers::{FRONT, HEARTBEAT, SHORT_SLEEP},
+    timers::{FRONT_WAITERS, HEARTBEAT, SHORT_SLEEP},
     view::{Pace, QueueView, WaiterAhead, Wake},
 };
 
@@ -105,7 +105,7 @@ struct LastLook {
 
 /// What a waiter does next.
 #[derive(Debug, PartialEq, Eq)]
-enum Next {
+enum NextAction {
     Look(LookPlan),
     Pause(Duration),
 }
@@ -134,10 +134,10 @@ impl Queue {
         }
     }
 
-    fn plan(&mut self, demand: Demand, limit: Duration, now: Tick) -> Next {
+    fn next_action(&mut self, demand: Demand, limit: Duration, now: Tick) -> NextAction {
         let has_paused = std::mem::take(&mut self.has_paused);
         let Some(last) = &self.last_look else {
-            return Next::Look(LookPlan::JOIN);
+            return NextAction::Look(LookPlan::JOIN);
         };
         let view = &last.view;
 
@@ -146,10 +146,12 @@ impl Queue {
         let is_heartbeat_due = self.renewed_at.is_none_or(|at| now - at >= HEARTBEAT);
         let renews = defers || is_heartbeat_due || view.needs_renewal;
 
-        let longest = timers::between_looks(view, demand).min(limit);
+        let longest = timers::look_interval(view, demand).min(limit);
         let sleep = match last.verdict {
             _ if has_paused => Duration::ZERO,
-            Verdict::Defer(time_left) => longest.min(timers::while_deferring(view)).min(time_left),
+            Verdict::Defer(time_left) => {
+                longest.min(timers::deferring_interval(view)).min(time_left)
+            }
             Verdict::Sleep | Verdict::Try { .. } => longest,
         };
 
@@ -157,17 +159,17 @@ impl Queue {
         let can_sleep = self.spurious_wakeups < 2
             && matches!(view.wake, Wake::ByServer { shortest } if sleep >= shortest);
         if can_sleep || sleep.is_zero() {
-            return Next::Look(LookPlan { renews, sleep });
+            return NextAction::Look(LookPlan { renews, sleep });
         }
 
         self.has_paused = true;
         self.spurious_wakeups = self.spurious_wakeups.min(1);
         let since_move = self.moved_at.map(|at| now - at);
-        Next::Pause(timers::between_polls(view, since_move).min(sleep))
+        NextAction::Pause(timers::poll_interval(view, since_move).min(sleep))
     }
 
     /// Takes in the view of a look that began at `begun`, and applies the rule to it.
-    fn looked(
+    fn note_look(
         &mut self,
         mut view: QueueView,
         demand: Demand,
@@ -185,7 +187,7 @@ impl Queue {
         // Whatever has cut this waiter off, such as a restart of the server, may have hit the others
         // too. They get time to come back.
         let time_to_reconnect = match self.recovered_at {
-            Some(at) => (at + timers::RECONNECTING) - now,
+            Some(at) => (at + timers::RECONNECT_TIME) - now,
             None => Duration::ZERO,
         };
         if time_to_reconnect.is_zero() {
@@ -202,7 +204,7 @@ impl Queue {
             .max(earlier_patience.for_first_sign)
             .max(time_to_reconnect);
 
-        let vacancy = Vacancy::of(&view.rows, self.terms.slots);
+        let vacancy = Vacancy::from_rows(&view.rows, self.terms.slots);
         let verdict = self
             .rivals
             .decide(demand, &view.ahead, vacancy, patience, now);
@@ -233,7 +235,7 @@ impl Queue {
     }
 
     /// Forgets what the waiter has seen, because anything may happen until the store answers again.
-    fn failed(&mut self) {
+    fn note_failure(&mut self) {
         self.has_failed = true;
         self.last_look = None;
         self.rivals = Rivals::default();
@@ -245,7 +247,7 @@ impl Queue {
             .is_some_and(|look| look.verdict != Verdict::Sleep)
     }
 
-    fn is_far(&self) -> bool {
+    fn is_far_from_front(&self) -> bool {
         self.last_look.as_ref().is_some_and(|look| look.view.is_far)
     }
 }
@@ -275,13 +277,13 @@ pub(super) fn step(
     }
 
     let begun = clock::now();
-    let mut plan = match queue.plan(demand, limit, begun) {
-        Next::Look(plan) => plan,
-        Next::Pause(length) => {
-            if queue.is_far() {
+    let mut plan = match queue.next_action(demand, limit, begun) {
+        NextAction::Look(plan) => plan,
+        NextAction::Pause(duration) => {
+            if queue.is_far_from_front() {
                 store.disconnect();
             }
-            return Ok(QueueStep::Pause(length));
+            return Ok(QueueStep::Pause(duration));
         }
     };
 
@@ -292,8 +294,8 @@ pub(super) fn step(
     }
 
     let queue = store.queue();
-    let view = view.inspect_err(|_| queue.failed())?;
-    Ok(queue.looked(view, demand, plan, begun, clock::now()))
+    let view = view.inspect_err(|_| queue.note_failure())?;
+    Ok(queue.note_look(view, demand, plan, begun, clock::now()))
 }
 
 /// See [`Store::wait`](super::Store::wait), which programs call. dblock itself takes single steps.
@@ -313,9 +315,9 @@ pub(super) fn wait_in_queue(
                 may_try,
                 ..
             } => (rows, place, may_try),
-            QueueStep::Pause(length) => {
+            QueueStep::Pause(duration) => {
                 // Nothing can cancel this pause, so it is short, and the last one of the call.
-                clock::pause(length.min(POLL));
+                clock::pause(duration.min(POLL));
                 end = clock::now();
                 continue;
             }
@@ -326,7 +328,7 @@ pub(super) fn wait_in_queue(
             .any(|row| row.state == State::Done && row.excludes(&terms));
         let turn = if may_try || is_served {
             Turn::Look
-        } else if store.queue().is_far() {
+        } else if store.queue().is_far_from_front() {
             store.disconnect();
             Turn::Far
         } else if clock::now() < end {

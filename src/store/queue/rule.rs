@@ -58,19 +58,23 @@ impl Rivals {
         if !vacancy.admits(demand) {
             return Verdict::Sleep;
         }
-        if ahead.iter().any(|it| vacancy.is_draining_for(it)) {
+        if ahead.iter().any(|waiter| vacancy.is_draining_for(waiter)) {
             return Verdict::Defer(Duration::MAX);
         }
 
         let mut seen = Vec::new();
-        for waiter in ahead.iter().filter(|it| vacancy.admits(it.demand())) {
+        for waiter in ahead
+            .iter()
+            .filter(|waiter| vacancy.admits(waiter.demand()))
+        {
             seen.push((waiter, earlier.by_id.remove(&waiter.id)));
         }
 
         let mut living = Vec::new();
         let mut overtaken = Vec::new();
         for (place, (waiter, before)) in seen.into_iter().enumerate() {
-            let rival = match before.filter(|it| earlier.had_its_chance(it, waiter, &vacancy)) {
+            let rival = match before.filter(|rival| earlier.had_its_chance(rival, waiter, &vacancy))
+            {
                 Some(rival) => rival.updated(waiter, patience, now),
                 None => Rival::new(waiter, now + patience.for_first_sign),
             };
@@ -105,7 +109,10 @@ impl Rivals {
     /// everyone who is still a rival. This method takes all who remain there for waiters that have
     /// left. Called before that removal, it would count those who still wait as having used a slot.
     fn had_its_chance(&self, rival: &Rival, waiter: &WaiterAhead, vacancy: &Vacancy) -> bool {
-        let gone = self.by_id.iter().filter(|(_, it)| it.place < rival.place);
+        let gone = self
+            .by_id
+            .iter()
+            .filter(|(_, other)| other.place < rival.place);
         let wanted = Vec::from_iter(gone.map(|(id, _)| id.demand().and_then(Demand::slot)));
         let mut untouched = vacancy.common_slots(&self.vacancy);
         for slot in wanted.iter().flatten() {

@@ -36,7 +36,7 @@ use crate::lock::Demand;
 pub(in crate::store) const HEARTBEAT: Duration = Duration::from_secs(25);
 
 /// How many waiters have [`Pace::Front`].
-pub(in crate::store) const FRONT: usize = 5;
+pub(in crate::store) const FRONT_WAITERS: usize = 5;
 pub(in crate::store) const SHORT_SLEEP: Duration = Duration::from_secs(4);
 const LONG_SLEEP: Duration = Duration::from_secs(60);
 
@@ -49,12 +49,12 @@ const QUICK_POLL: Duration = Duration::from_millis(80);
 
 /// After this long without a move in the queue, no waiter polls faster than [`POLL`]. It may be a
 /// standby that stays for months.
-const QUIET: Duration = Duration::from_secs(25);
+const QUIET_AFTER: Duration = Duration::from_secs(25);
 
 /// The time for a look and a renewal, on a busy host or across a slow network.
 pub(super) const MARGIN: Duration = Duration::from_millis(1250);
 /// Covers the longest pause after an error, and a login.
-pub(super) const RECONNECTING: Duration = Duration::from_secs(5);
+pub(super) const RECONNECT_TIME: Duration = Duration::from_secs(5);
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -70,7 +70,7 @@ pub(super) struct Patience {
 /// Returns the patience of a waiter. It goes by the place and not by the waiter's own sleep, which
 /// its demand may have shortened.
 pub(super) fn patience(view: &QueueView, demand: Demand) -> Patience {
-    let mut longest_sleep = while_deferring(view);
+    let mut longest_sleep = deferring_interval(view);
     // In a mixed queue, the first waiter for a slot may be far back, where nothing wakes it. It
     // notices the slot after one pause, and renews after a second one. Pauses vary by a quarter.
     if let Wake::Polls(pause) = view.wake
@@ -81,22 +81,22 @@ pub(super) fn patience(view: &QueueView, demand: Demand) -> Patience {
 
     Patience {
         for_first_sign: longest_sleep + MARGIN,
-        for_next_sign: while_deferring(view) + MARGIN,
+        for_next_sign: deferring_interval(view) + MARGIN,
     }
 }
 
 /// Returns the longest sleep of a waiter.
-pub(super) fn between_looks(view: &QueueView, demand: Demand) -> Duration {
+pub(super) fn look_interval(view: &QueueView, demand: Demand) -> Duration {
     let usual = match view.pace {
-        // Its pause is a matter of `between_polls`.
+        // Its pause is a matter of `poll_interval`.
         _ if view.is_far => return LONG_SLEEP,
         Pace::Back => LONG_SLEEP,
-        Pace::ByPlace | Pace::Front => while_deferring(view),
+        Pace::ByPlace | Pace::Front => deferring_interval(view),
     };
 
     // A release wakes the first waiter of the key, and not the first that can use the slot.
     if demand.slot().is_some() && !view.ahead.is_empty() {
-        by_place(view).min(2 * SECOND)
+        sleep_for_place(view).min(2 * SECOND)
     } else if view.has_other_demand_than(demand) {
         usual.min(SHORT_SLEEP)
     } else {
@@ -106,17 +106,17 @@ pub(super) fn between_looks(view: &QueueView, demand: Demand) -> Duration {
 
 /// Returns the longest sleep of a waiter that leaves a free slot to its rivals. In a long queue,
 /// faster looks would overload the server just when it has to grant.
-pub(super) fn while_deferring(view: &QueueView) -> Duration {
+pub(super) fn deferring_interval(view: &QueueView) -> Duration {
     match view.pace {
         _ if view.is_far => SHORT_SLEEP,
         Pace::ByPlace if view.ahead.is_empty() => 2 * SECOND,
-        Pace::ByPlace => by_place(view),
+        Pace::ByPlace => sleep_for_place(view),
         Pace::Front if view.ahead.is_empty() => 3 * SECOND,
         Pace::Front | Pace::Back => SHORT_SLEEP,
     }
 }
 
-fn by_place(view: &QueueView) -> Duration {
+fn sleep_for_place(view: &QueueView) -> Duration {
     Duration::from_millis(400)
         .mul_f64((view.ahead.len() as f64).sqrt())
         .clamp(SECOND, HEARTBEAT)
@@ -124,24 +124,26 @@ fn by_place(view: &QueueView) -> Duration {
 
 /// Returns the pause of a waiter that does not sleep on the server. It grows with the time since
 /// the queue has moved, so that short jobs follow each other quickly.
-pub(super) fn between_polls(view: &QueueView, since_move: Option<Duration>) -> Duration {
+pub(super) fn poll_interval(view: &QueueView, since_move: Option<Duration>) -> Duration {
     let longest = match view.wake {
-        Wake::Polls(longest) if since_move.is_some_and(|time| time >= QUIET) => longest.max(POLL),
+        Wake::Polls(longest) if since_move.is_some_and(|time| time >= QUIET_AFTER) => {
+            longest.max(POLL)
+        }
         Wake::Polls(longest) => longest,
         Wake::ByServer { .. } => POLL,
     };
     let place = view.place.map_or(0, |place| place.ahead) + 1;
-    let shortest = times(QUICK_POLL, place).min(longest / 2);
+    let shortest = saturating_times(QUICK_POLL, place).min(longest / 2);
 
     since_move.unwrap_or(longest).clamp(shortest, longest)
 }
 
 /// Returns the longest pause of a waiter that the server does not wake, and that is behind others
 /// or has no connection.
-pub(crate) fn poll_by_place(ahead: u64) -> Duration {
-    times(POLL, ahead).clamp(SECOND, 20 * SECOND)
+pub(crate) fn poll_interval_for_place(ahead: u64) -> Duration {
+    saturating_times(POLL, ahead).clamp(SECOND, 20 * SECOND)
 }
 
-fn times(length: Duration, count: u64) -> Duration {
-    length.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
+fn saturating_times(duration: Duration, count: u64) -> Duration {
+    duration.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
 }

@@ -20,7 +20,7 @@ pub(super) struct Vacancy {
 
 impl Vacancy {
     /// Returns the vacancy of a key that has these rows and this many slots.
-    pub(super) fn of(rows: &[Holder], slots: u16) -> Self {
+    pub(super) fn from_rows(rows: &[Holder], slots: u16) -> Self {
         let mut vacancy = Self {
             slots: (0..slots).collect(),
             readers: SHARED_SLOTS.len(),
@@ -65,7 +65,7 @@ impl Vacancy {
     pub(super) fn new_writers_since(&self, earlier: &Self) -> usize {
         let tokens = self.writers.keys();
         tokens
-            .filter(|it| !earlier.writers.contains_key(it))
+            .filter(|token| !earlier.writers.contains_key(token))
             .count()
     }
 

@@ -7,7 +7,7 @@ use redis::{Cmd, Parser, RedisError, Value, cmd};
 use super::error;
 use super::health::{self, RedisOptions};
 use crate::store::StoreError;
-use crate::store::net::{Dial, Failure, FailureKind, Server, Stream};
+use crate::store::net::{ConnectFailure, Dial, FailureKind, Server, Stream};
 
 /// Sends commands, and returns an answer to each.
 pub(super) fn exchange(stream: &mut Stream, commands: &[Cmd]) -> io::Result<Vec<Value>> {
@@ -41,19 +41,19 @@ fn io_error(error: RedisError) -> io::Error {
 pub(super) fn log_in(
     dial: &Dial<'_>,
     options: RedisOptions,
-) -> Result<(Stream, Option<String>), Failure> {
+) -> Result<(Stream, Option<String>), ConnectFailure> {
     let server = dial.server;
     let mut stream = dial.open()?;
     let answers = exchange(&mut stream, &login_commands(server, options))
-        .map_err(|error| login_failure(error::unanswered(server, &error)))?;
+        .map_err(|error| login_failure(error::unanswered_login(server, &error)))?;
     let info = match answers.last() {
         Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
         _ => "".into(),
     };
 
     // Check `INFO` before the other answers, because a Sentinel also refuses `AUTH` and `SELECT`.
-    health::admit(dial, &info).map_err(|error| match error {
-        StoreError::Unreachable(_) if health::is_replica(&info) => Failure {
+    health::check_can_keep_locks(dial, &info).map_err(|error| match error {
+        StoreError::Unreachable(_) if health::is_replica(&info) => ConnectFailure {
             error,
             cause: FailureKind::Replica,
         },
@@ -65,12 +65,15 @@ pub(super) fn log_in(
     let ignores_auth = server.user.is_some() && server.password.is_none() && !info.is_empty();
     for answer in answers.iter().skip(usize::from(ignores_auth)) {
         if let Value::ServerError(error) = answer {
-            return Err(login_failure(error::at_login(server, error)));
+            return Err(login_failure(error::login_error(server, error)));
         }
     }
 
     stream.set_logged_in();
-    Ok((stream, health::entry(&info, "run_id").map(str::to_owned)))
+    Ok((
+        stream,
+        health::info_value(&info, "run_id").map(str::to_owned),
+    ))
 }
 
 /// Returns `AUTH` and `SELECT` if they are needed, and then `INFO`.
@@ -87,10 +90,10 @@ fn login_commands(server: &Server, options: RedisOptions) -> Vec<Cmd> {
     commands
 }
 
-fn login_failure(error: StoreError) -> Failure {
+fn login_failure(error: StoreError) -> ConnectFailure {
     let cause = match error {
         StoreError::Transient(_) => FailureKind::Full,
         _ => FailureKind::Other,
     };
-    Failure { error, cause }
+    ConnectFailure { error, cause }
 }

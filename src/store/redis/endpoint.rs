@@ -19,7 +19,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
         ..Capabilities::everything(&["Redis"])
     },
     read_url: |rest| URL.read(rest),
-    endpoint,
+    endpoint: build_endpoint,
 };
 
 const URL: UrlSyntax = UrlSyntax {
@@ -43,13 +43,13 @@ const SETTLE: Duration = Duration::from_secs(60);
 /// The time limit for each server of a quorum, so that a silent one hardly delays the others.
 const QUORUM_LIMIT: Duration = Duration::from_secs(1);
 
-fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
-    let options = options(fields)?;
+    let options = parse_options(fields)?;
     let is_quorum = fields.is_on(Field::Quorum)?;
-    if is_quorum && server.address.count() < 3 {
+    if is_quorum && server.address.host_count() < 3 {
         let why = "a quorum of two servers cannot survive a failure: name three or five hosts";
-        return Err(fields.wrong(Field::Quorum, &why));
+        return Err(fields.invalid_value(Field::Quorum, &why));
     }
 
     let mut capabilities = DRIVER.capabilities;
@@ -65,10 +65,10 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     Ok(endpoint)
 }
 
-fn options(fields: &Fields) -> Result<RedisOptions, UrlError> {
+fn parse_options(fields: &Fields) -> Result<RedisOptions, UrlError> {
     let settle = match fields.get(Settle) {
         Some(text) => duration(text)
-            .map_err(|_| fields.wrong(Settle, &"not a duration, such as 60s or 0s"))?,
+            .map_err(|_| fields.invalid_value(Settle, &"not a duration, such as 60s or 0s"))?,
         None => SETTLE,
     };
     Ok(RedisOptions {
@@ -79,11 +79,11 @@ fn options(fields: &Fields) -> Result<RedisOptions, UrlError> {
 }
 
 fn number_or_zero(fields: &Fields, field: Field) -> Result<u32, UrlError> {
-    let Some(text) = fields.filled(field) else {
+    let Some(text) = fields.non_empty(field) else {
         return Ok(0);
     };
     text.parse()
-        .map_err(|_| fields.wrong(field, &"not a number"))
+        .map_err(|_| fields.invalid_value(field, &"not a number"))
 }
 
 fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) -> Box<dyn Store> {
@@ -96,8 +96,14 @@ fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) 
         call: limits.call.min(QUORUM_LIMIT),
         ..limits
     };
-    let stores = (0..server.address.count())
-        .map(|host| KvStore::new(RedisBackend::new(server.only(host), options, per_server)))
+    let stores = (0..server.address.host_count())
+        .map(|host| {
+            KvStore::new(RedisBackend::new(
+                server.with_only_host(host),
+                options,
+                per_server,
+            ))
+        })
         .collect();
     Box::new(Quorum::new(stores, limits.connect))
 }
@@ -109,8 +115,8 @@ mod tests {
     #[test]
     fn urls() {
         let fields = |rest| URL.read(rest).map(Fields::of_url);
-        let server = |rest| endpoint(&fields(rest)?);
-        let options = |rest| options(&fields(rest).expect("a URL")).expect("options");
+        let server = |rest| build_endpoint(&fields(rest)?);
+        let options = |rest| parse_options(&fields(rest).expect("a URL")).expect("options");
         let five = server("//a,b,c,d,e?quorum").expect("a URL");
         assert!(five.hosts().is_empty(), "they are one store");
         assert_eq!(server("//a,b,c?quorum=0").expect("a URL").hosts().len(), 3);

@@ -45,7 +45,7 @@ const MEANINGS: &[KnownRefusal] = &[
     ("max number of clients", Transient, "has no free connections: raise its maxclients"),
 ];
 
-fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
+fn known_refusal(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
     let text = format!("{} {}", error.code(), error.details().unwrap_or_default());
     for (alternatives, kind, meaning) in MEANINGS {
         if alternatives.split('|').any(|words| text.contains(words)) {
@@ -56,26 +56,27 @@ fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
 }
 
 /// Returns the error for a message from the server.
-pub(super) fn refused(server: &impl Display, error: &ServerError) -> StoreError {
+pub(super) fn from_refusal(server: &impl Display, error: &ServerError) -> StoreError {
     let text = error.details().unwrap_or(error.code());
     let unknown = format!("{server} reports an unknown error, {text:?}: see its log");
-    meaning(server, error).unwrap_or(Unavailable(unknown))
+    known_refusal(server, error).unwrap_or(Unavailable(unknown))
 }
 
 /// Returns the error for a message during the login, which may repeat the password.
-pub(super) fn at_login(server: &impl Display, error: &ServerError) -> StoreError {
+pub(super) fn login_error(server: &impl Display, error: &ServerError) -> StoreError {
     let it = format!("cannot log in to {server}: it");
-    meaning(&it, error).unwrap_or_else(|| Denied(format!("{it} refuses: see 'dblock config show'")))
+    known_refusal(&it, error)
+        .unwrap_or_else(|| Denied(format!("{it} refuses: see 'dblock config show'")))
 }
 
 /// Returns the error for a peer that takes a connection, and does not answer the login.
-pub(super) fn unanswered(server: &Server, error: &io::Error) -> StoreError {
+pub(super) fn unanswered_login(server: &Server, error: &io::Error) -> StoreError {
     let advice = if server.tls.is_required() {
         "check the port, and write redis:// if it has no TLS"
     } else {
         "check the port, and write rediss:// if it has TLS"
     };
-    match (net::at_login(server, error), error.kind()) {
+    match (net::login_error(server, error), error.kind()) {
         (lasting @ Denied(_), _) => lasting,
         (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
             Unreachable(format!("{server} doesn't look like Redis: {advice}"))
@@ -107,7 +108,7 @@ mod tests {
             "ERR Error running script (call to f_1): @user_script:7: @user_script: 7: -READONLY \
              You can't write against a read only replica.",
         ] {
-            let error = refused(&"h", &message(text));
+            let error = from_refusal(&"h", &message(text));
             assert!(matches!(error, StoreError::ReadOnly(_)), "{error:?}");
         }
     }
@@ -115,7 +116,7 @@ mod tests {
     #[test]
     fn no_message_repeats_the_password() {
         let error = "ERR unknown command 'AUTH', with args beginning with: 'me' 's3cret'";
-        let error = at_login(&"h", &message(error));
+        let error = login_error(&"h", &message(error));
         assert!(matches!(error, StoreError::Denied(_)), "{error:?}");
         assert!(!error.to_string().contains("s3cret"), "{error}");
     }

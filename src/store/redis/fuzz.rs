@@ -1,6 +1,6 @@
 //! Fuzzing of Redis's answers.
 
-use super::server::cell;
+use super::server::parse_cell;
 use crate::fuzz;
 
 #[test]
@@ -18,7 +18,7 @@ fn answers() {
             let value = redis::Parser::new().parse_value(input).ok();
             let pair = value.and_then(|value| redis::from_redis_value(value).ok());
             pair.is_some_and(|(name, text): (String, String)| {
-                cell(&name, text.as_bytes()).is_some()
+                parse_cell(&name, text.as_bytes()).is_some()
             })
         },
     );

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::store::finding::PERSISTENCE;
+use crate::store::finding::PERSISTENCE_CHECK;
 use crate::store::net::Dial;
 use crate::store::{Finding, StoreError, WRITABLE};
 
@@ -24,30 +24,33 @@ pub(super) struct RedisOptions {
 }
 
 /// Returns an entry of `INFO`.
-pub(super) fn entry<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+pub(super) fn info_value<'a>(info: &'a str, name: &str) -> Option<&'a str> {
     info.lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
 }
 
 /// Returns the eviction policy, unless it is `noeviction`, and whether `maxmemory` is set.
-fn evicts(info: &str) -> Option<(&str, bool)> {
-    let policy = entry(info, "maxmemory_policy").filter(|policy| *policy != "noeviction")?;
-    Some((policy, entry(info, "maxmemory") != Some("0")))
+fn eviction_policy(info: &str) -> Option<(&str, bool)> {
+    let policy = info_value(info, "maxmemory_policy").filter(|policy| *policy != "noeviction")?;
+    Some((policy, info_value(info, "maxmemory") != Some("0")))
 }
 
 pub(super) fn is_replica(info: &str) -> bool {
-    entry(info, "role") == Some("slave")
+    info_value(info, "role") == Some("slave")
 }
 
 fn connected_replicas(info: &str) -> u32 {
-    entry(info, "connected_slaves")
+    info_value(info, "connected_slaves")
         .and_then(|count| count.parse().ok())
         .unwrap_or(0)
 }
 
 /// Refuses a server that does not keep what is written to it.
-pub(super) fn admit(Dial { server, peer, .. }: &Dial<'_>, info: &str) -> Result<(), StoreError> {
-    if entry(info, "sentinel_masters").is_some() {
+pub(super) fn check_can_keep_locks(
+    Dial { server, peer, .. }: &Dial<'_>,
+    info: &str,
+) -> Result<(), StoreError> {
+    if info_value(info, "sentinel_masters").is_some() {
         return Err(StoreError::Denied(format!(
             "{peer} is a Sentinel: name the primary and its replicas in the URL instead"
         )));
@@ -61,7 +64,7 @@ pub(super) fn admit(Dial { server, peer, .. }: &Dial<'_>, info: &str) -> Result<
             "{peer} is a replica, and no primary answers: check that the URL names all servers"
         )));
     }
-    if let Some((policy, is_limited)) = evicts(info)
+    if let Some((policy, is_limited)) = eviction_policy(info)
         && is_limited
     {
         return Err(StoreError::Denied(format!(
@@ -74,17 +77,17 @@ pub(super) fn admit(Dial { server, peer, .. }: &Dial<'_>, info: &str) -> Result<
 /// Returns the doctor's findings. `stops` says whether a failed snapshot stops all writes.
 pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Finding> {
     let mut findings = vec![
-        eviction(info),
-        restarts(options.settle, info),
-        replication(options.replicas, info),
+        check_eviction(info),
+        check_restarts(options.settle, info),
+        check_replication(options.replicas, info),
     ];
 
-    if entry(info, "aof_enabled") == Some("0") {
+    if info_value(info, "aof_enabled") == Some("0") {
         let why = "after a crash, the server may have forgotten what --once and --order remember, \
                    and runs such a job again";
         let remedy = "if you use these options, set appendonly to yes";
         findings.push(Finding::warning(
-            PERSISTENCE,
+            PERSISTENCE_CHECK,
             "appendonly is off",
             why,
             remedy,
@@ -100,8 +103,8 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     findings
 }
 
-fn eviction(info: &str) -> Finding {
-    let Some((policy, is_limited)) = evicts(info) else {
+fn check_eviction(info: &str) -> Finding {
+    let Some((policy, is_limited)) = eviction_policy(info) else {
         return Finding::fine("eviction", "noeviction");
     };
 
@@ -110,7 +113,7 @@ fn eviction(info: &str) -> Finding {
     Finding::warning("eviction", seen, why, NO_EVICTION).fail_if(is_limited, why, NO_EVICTION)
 }
 
-fn restarts(settle: Duration, info: &str) -> Finding {
+fn check_restarts(settle: Duration, info: &str) -> Finding {
     if settle.is_zero() {
         let why = "after a restart or failover, two runs may hold the same lock";
         let remedy = "remove 'settle' from the URL, if the server allows INFO in scripts";
@@ -127,7 +130,7 @@ fn restarts(settle: Duration, info: &str) -> Finding {
 }
 
 /// A primary and the replicas that confirm have to be a majority.
-fn replication(asked: u32, info: &str) -> Finding {
+fn check_replication(asked: u32, info: &str) -> Finding {
     if is_replica(info) {
         let remedy = "name the primary in the URL";
         return Finding::failure(WRITABLE, "a replica", "it cannot grant locks", remedy);

@@ -9,7 +9,7 @@ use redis::{Cmd, FromRedisValue, Value, cmd};
 use super::health::{self, RedisOptions};
 use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
-use crate::store::kv::{Cell, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
+use crate::store::kv::{Cell, CellChange, CellName, ChangeOutcome, KvBackend, Mutation, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 use crate::system::clock;
@@ -24,7 +24,7 @@ const KEYS: &str = "dblock:keys";
 const SERVER: &str = "dblock:server";
 
 /// Longest time for replicas to confirm a change. Healthy ones take milliseconds.
-const CONFIRMED: Duration = Duration::from_millis(500);
+const CONFIRM_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The shortest timeout of `BLPOP`. Older servers may round 1 ms down to 0, which means "forever".
 const SHORTEST_SLEEP: Duration = Duration::from_millis(10);
@@ -77,12 +77,12 @@ impl RedisBackend {
         let stream = self.stream()?;
         let answers = client::exchange(self.open.insert(stream), commands).map_err(|error| {
             self.open = None;
-            self.dialer.lost(&error)
+            self.dialer.leave_broken_host(&error)
         })?;
 
         for (place, answer) in answers.iter().enumerate() {
             if let Value::ServerError(error) = answer {
-                let error = error::refused(&self.dialer.server, error);
+                let error = error::from_refusal(&self.dialer.server, error);
                 // A server that became a replica stays one for a while.
                 if let StoreError::ReadOnly(_) = error {
                     self.open = None;
@@ -103,25 +103,25 @@ impl RedisBackend {
     }
 
     fn parse<T: FromRedisValue>(&self, answer: Option<Value>) -> Result<T> {
-        T::from_redis_value(answer.unwrap_or_default()).map_err(|_| self.invalid())
+        T::from_redis_value(answer.unwrap_or_default()).map_err(|_| self.invalid_answer())
     }
 
-    fn invalid(&self) -> StoreError {
+    fn invalid_answer(&self) -> StoreError {
         let server = &self.dialer.server;
         let advice = "check that nothing else writes under 'dblock:'";
         StoreError::Unavailable(format!("{server} sent an invalid response: {advice}"))
     }
 
-    fn snapshot_of(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
+    fn snapshot_from_hash(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
         let mut cells = Vec::new();
         for (name, value) in hash {
-            cells.push(cell(name, value).ok_or_else(|| self.invalid())?);
+            cells.push(parse_cell(name, value).ok_or_else(|| self.invalid_answer())?);
         }
         Ok(Snapshot::new(key, now, cells))
     }
 
     /// Returns a setting, which is empty if the account may not read it.
-    fn setting(&mut self, name: &str) -> String {
+    fn read_setting(&mut self, name: &str) -> String {
         let (_name, value): (String, String) = self
             .ask(cmd("CONFIG").arg("GET").arg(name))
             .unwrap_or_default();
@@ -131,7 +131,7 @@ impl RedisBackend {
     /// Returns the command that waits for the replicas.
     fn wait_command(&self) -> Cmd {
         // Leave half of the remaining time for the answer to arrive.
-        let limit = CONFIRMED.min((self.dialer.deadline() - clock::now()) / 2);
+        let limit = CONFIRM_TIMEOUT.min((self.dialer.deadline() - clock::now()) / 2);
         let mut wait = cmd("WAIT");
         wait.arg(self.options.replicas).arg(to_millis(limit).max(1));
         wait
@@ -147,7 +147,7 @@ impl RedisBackend {
         }
 
         self.open = None;
-        self.dialer.leave();
+        self.dialer.leave_host();
         let server = &self.dialer.server;
         Err(StoreError::Unavailable(format!(
             "{count} of {needed} replicas of {server} have confirmed {what}: see 'dblock doctor'"
@@ -161,7 +161,7 @@ impl RedisBackend {
     }
 
     /// Returns the `EVAL` command for `change.lua`. The arguments are documented in that file.
-    fn script(&self, snapshot: &Snapshot, changes: &[CellChange]) -> Cmd {
+    fn change_command(&self, snapshot: &Snapshot, changes: &[CellChange]) -> Cmd {
         let key = &snapshot.key;
         let options = self.options;
         let settle = to_millis(options.settle);
@@ -172,7 +172,7 @@ impl RedisBackend {
         let wanted: Vec<_> = snapshot
             .only_slots
             .iter()
-            .map(|slot| Name::Slot(*slot).to_string())
+            .map(|slot| CellName::Slot(*slot).to_string())
             .collect();
         script.arg((wanted.join(" "), to_millis(WAITER_FORGOTTEN)));
 
@@ -204,7 +204,7 @@ fn blpop_timeout(limit: Duration) -> String {
 }
 
 /// Reads a cell as `change.lua` writes it.
-pub(super) fn cell(name: &str, value: &[u8]) -> Option<Cell> {
+pub(super) fn parse_cell(name: &str, value: &[u8]) -> Option<Cell> {
     let value = String::from_utf8_lossy(value);
     let mut parts = value.splitn(5, ' ');
     Some(Cell {
@@ -228,9 +228,9 @@ impl KvBackend for RedisBackend {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
         let waits = self.options.replicas > 0 && changes.iter().any(CellChange::extends_lease);
-        let mut commands = vec![self.script(snapshot, changes)];
+        let mut commands = vec![self.change_command(snapshot, changes)];
         if waits {
             commands.push(self.wait_command());
         }
@@ -249,7 +249,7 @@ impl KvBackend for RedisBackend {
             }
         }
 
-        let mut after = self.snapshot_of(snapshot.key.clone(), now, &hash)?;
+        let mut after = self.snapshot_from_hash(snapshot.key.clone(), now, &hash)?;
         after.closed = millis(closed);
         Ok((done, after))
     }
@@ -282,7 +282,7 @@ impl KvBackend for RedisBackend {
             self.ask(cmd("EVAL").arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit))?;
 
         keys.into_iter()
-            .map(|(key, hash)| self.snapshot_of(Key::from_store(key), now, &hash))
+            .map(|(key, hash)| self.snapshot_from_hash(Key::from_store(key), now, &hash))
             .collect()
     }
 
@@ -311,17 +311,17 @@ impl KvBackend for RedisBackend {
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let info: String = self.ask(&cmd("INFO"))?;
-        let saves = !self.setting("save").is_empty();
-        let stops = saves && self.setting("stop-writes-on-bgsave-error") == "yes";
+        let saves = !self.read_setting("save").is_empty();
+        let stops = saves && self.read_setting("stop-writes-on-bgsave-error") == "yes";
         Ok(health::findings(self.options, &info, stops))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
         let info: String = self.ask(&cmd("INFO"))?;
-        Ok(health::entry(&info, "master_replid").map(str::to_owned))
+        Ok(health::info_value(&info, "master_replid").map(str::to_owned))
     }
 
-    fn process(&self) -> Option<&str> {
+    fn process_id(&self) -> Option<&str> {
         self.process.as_deref()
     }
 }

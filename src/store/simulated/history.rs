@@ -22,7 +22,7 @@ impl History for Connection {
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
-        let tables = &self.reach()?.tables;
+        let tables = &self.lock_if_reachable()?.tables;
         let age = |entry: &Entry| millis(tables.memory.now.day - entry.ended_at.unwrap_or(0));
         let newest_first = tables.history.entries.iter().rev();
         let found = newest_first.filter(|entry| query.asks_for(entry, age(entry)));
@@ -52,7 +52,7 @@ impl History for Connection {
     ) -> Result<Vec<Entry>> {
         let mut found = Vec::new();
         for (key, span) in searches {
-            let entries = &self.reach()?.tables.history.entries;
+            let entries = &self.lock_if_reachable()?.tables.history.entries;
             let query = Query::last(key, ends);
             let matching = entries.iter().filter(|entry| {
                 span.contains(entry.ended_at.unwrap_or(0)) && query.asks_for(entry, Duration::ZERO)
@@ -67,7 +67,7 @@ impl History for Connection {
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
-        let entries = &self.reach()?.tables.history.entries;
+        let entries = &self.lock_if_reachable()?.tables.history.entries;
         let keys = BTreeSet::from_iter(entries.iter().map(|entry| &entry.grant.key));
         let rest = keys.into_iter().filter(|key| Some(*key) > after);
         Ok(rest.take(limit as usize).cloned().collect())
@@ -92,7 +92,7 @@ impl History for Connection {
     }
 
     fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
-        let contexts = &self.reach()?.tables.history.contexts;
+        let contexts = &self.lock_if_reachable()?.tables.history.contexts;
         let with_context = |grant: &Grant| Some((grant.clone(), contexts.get(grant)?.clone()));
         Ok(grants.iter().filter_map(with_context).collect())
     }
@@ -107,7 +107,9 @@ impl History for Connection {
         self.write_tables(|tables| {
             let (now, counters) = (tables.memory.now.day, &mut tables.history.skips);
             let hour = now - now % HOUR;
-            let is_own = |it: &Skips| (it.hour, it.cause, &it.key) == (hour, skip.cause, &skip.key);
+            let is_own = |counter: &Skips| {
+                (counter.hour, counter.cause, &counter.key) == (hour, skip.cause, &skip.key)
+            };
             let counter = match counters.iter().rposition(is_own) {
                 Some(place) => counters.remove(place),
                 None => Skips::none(skip, hour),
@@ -118,12 +120,12 @@ impl History for Connection {
     }
 
     fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
-        let tables = &self.reach()?.tables;
-        let is_recent = |it: &&Skips| {
-            since.is_none_or(|since| millis(tables.memory.now.day - it.last_at) <= since)
+        let tables = &self.lock_if_reachable()?.tables;
+        let is_recent = |counter: &&Skips| {
+            since.is_none_or(|since| millis(tables.memory.now.day - counter.last_at) <= since)
         };
         let recent = tables.history.skips.iter().rev().take_while(is_recent);
-        let found = recent.filter(|it| keys.contains(&it.key));
+        let found = recent.filter(|counter| keys.contains(&counter.key));
         Ok(found.take(limit as usize).cloned().collect())
     }
 }

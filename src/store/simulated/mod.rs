@@ -82,7 +82,7 @@ impl Connection {
         }
     }
 
-    fn reach(&self) -> Result<MutexGuard<'_, Database>> {
+    fn lock_if_reachable(&self) -> Result<MutexGuard<'_, Database>> {
         let database = self.database.lock().expect("no panic");
         if database.is_unreachable {
             return Err(StoreError::Unreachable("cannot connect".to_owned()));
@@ -91,11 +91,13 @@ impl Connection {
     }
 
     fn read<T>(&self, call: impl FnOnce(&mut InMemory<'_>) -> Result<T>) -> Result<T> {
-        call(&mut MemoryStore(&mut self.reach()?.tables.memory))
+        call(&mut MemoryStore(
+            &mut self.lock_if_reachable()?.tables.memory,
+        ))
     }
 
     fn write_tables<T>(&self, call: impl FnOnce(&mut Tables) -> Result<T>) -> Result<T> {
-        let mut database = self.reach()?;
+        let mut database = self.lock_if_reachable()?;
         if database.is_read_only {
             return Err(StoreError::ReadOnly("the server is read-only".to_owned()));
         }
@@ -114,7 +116,7 @@ impl Connection {
     }
 
     /// Takes the records that this version does not know out of a key's rows.
-    fn hide(&self, rows: &mut Rows) -> Rows {
+    fn take_unknown_records(&self, rows: &mut Rows) -> Rows {
         let is_unknown = |slot: &u16| self.unknown_slots.contains(slot);
         let hidden = Vec::from_iter(rows.keys().copied().filter(is_unknown));
         Rows::from_iter(hidden.iter().filter_map(|slot| rows.remove_entry(slot)))
@@ -131,9 +133,9 @@ impl Connection {
         if crate::records::Ledger::is_key(key) {
             return call(rows);
         }
-        let hidden = self.hide(rows);
+        let hidden = self.take_unknown_records(rows);
         let answer = call(rows);
-        self.hide(rows);
+        self.take_unknown_records(rows);
         rows.extend(hidden);
         answer
     }
@@ -213,8 +215,8 @@ impl Locks for Connection {
         self.read(|store| Locks::page(store, after, limit))
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.write(|store| Locks::block(store, key, length, claimant))
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        self.write(|store| Locks::block(store, key, duration, claimant))
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
@@ -243,14 +245,14 @@ impl Waiters for Connection {
 
 impl Records for Connection {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
-        let memory = &self.reach()?.tables.memory;
+        let memory = &self.lock_if_reachable()?.tables.memory;
         let keys = memory
             .keys
             .iter()
             .filter(|(own, _)| key.is_none_or(|key| key == *own));
         let rows = keys.flat_map(|(_, rows)| rows.values());
         let known = rows.filter(|row| !self.unknown_slots.contains(&row.grant.slot));
-        Ok(Declarations::among(
+        Ok(Declarations::from_rows(
             known.map(|row| (row.clone(), memory.now)),
         ))
     }
@@ -266,7 +268,7 @@ impl Records for Connection {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         let (before, now) = {
-            let memory = &self.reach()?.tables.memory;
+            let memory = &self.lock_if_reachable()?.tables.memory;
             (
                 memory.keys.get(key).cloned().unwrap_or_default(),
                 memory.now,
@@ -332,7 +334,7 @@ impl Admin for Connection {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        Ok(Some(self.reach()?.tables.memory.now.day))
+        Ok(Some(self.lock_if_reachable()?.tables.memory.now.day))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {

@@ -36,7 +36,7 @@ pub(crate) trait Columns {
 
 impl dyn Columns + '_ {
     /// Reads a number. A column that the table does not have yet counts as NULL.
-    pub(crate) fn optional<T: TryFrom<i128>>(&self, name: &str) -> Result<Option<T>> {
+    pub(crate) fn optional_number<T: TryFrom<i128>>(&self, name: &str) -> Result<Option<T>> {
         let wide: Option<i128> = match self.datum(name) {
             None | Some(Datum::Null) => return Ok(None),
             Some(Datum::Integer(number)) => Some(number.into()),
@@ -59,7 +59,8 @@ impl dyn Columns + '_ {
     }
 
     pub(crate) fn number<T: TryFrom<i128>>(&self, name: &str) -> Result<T> {
-        self.optional(name)?.ok_or_else(|| self.invalid(name))
+        self.optional_number(name)?
+            .ok_or_else(|| self.invalid(name))
     }
 
     pub(crate) fn text(&self, name: &str) -> Result<String> {
@@ -95,7 +96,7 @@ impl dyn Columns + '_ {
     }
 
     /// Reads a row of the lock table. Each store keeps the time of the grant in its own way.
-    pub(crate) fn lock(&self, granted_at: i64, acquired_at: Option<i64>) -> Result<Row> {
+    pub(crate) fn read_lock_row(&self, granted_at: i64, acquired_at: Option<i64>) -> Result<Row> {
         let phase = Phase::from_store(&self.text("state")?);
         let by = self.optional_text("revoked_by")?;
         Ok(Row {
@@ -117,20 +118,20 @@ impl dyn Columns + '_ {
     }
 
     pub(crate) fn entry(&self) -> Result<Entry> {
-        let waited = self.optional("waited_ms")?.map(unsigned);
+        let waited = self.optional_number("waited_ms")?.map(unsigned);
         Ok(Entry {
             grant: self.grant()?,
             kind: Kind::from_store(&self.text("kind")?),
             claimant: self.claimant()?,
             ending: Ending::from_store(&self.text("outcome")?),
-            status: self.optional("status")?,
-            signal: self.optional("signal_no")?,
+            status: self.optional_number("status")?,
+            signal: self.optional_number("signal_no")?,
             reason: self.optional_text("reason")?,
             waited: waited.map(Duration::from_millis),
             held: Duration::from_millis(self.count("held_ms")?),
             renewals: self.count("renewals")?,
             every: None,
-            acquired_at: self.optional("acquired_at")?,
+            acquired_at: self.optional_number("acquired_at")?,
             ended_at: Some(self.number("ended_at")?),
             reported_by_others: self.count("hearsay")? != 0,
         })
@@ -174,11 +175,11 @@ fn nullable(value: Option<impl ToString>) -> String {
 impl Dialect {
     pub(crate) fn claimant_columns(&self, claimant: &Claimant) -> Vec<Assignment> {
         vec![
-            ("host", self.text(&claimant.host)),
+            ("host", self.text_literal(&claimant.host)),
             ("pid", claimant.pid.to_string()),
-            ("user_name", self.text(&claimant.user)),
-            ("command", self.text(&claimant.command)),
-            ("note", self.optional(claimant.note.as_deref())),
+            ("user_name", self.text_literal(&claimant.user)),
+            ("command", self.text_literal(&claimant.command)),
+            ("note", self.optional_literal(claimant.note.as_deref())),
         ]
     }
 
@@ -192,10 +193,10 @@ impl Dialect {
         claimant: &Claimant,
     ) -> Vec<Assignment> {
         let mut columns = vec![
-            ("lock_key", self.text(key.as_str())),
+            ("lock_key", self.text_literal(key.as_str())),
             ("slot", slot.to_string()),
-            ("owner_id", self.text(owner.as_str())),
-            ("kind", self.text(kind.as_str())),
+            ("owner_id", self.text_literal(owner.as_str())),
+            ("kind", self.text_literal(kind.as_str())),
         ];
         columns.extend(self.claimant_columns(claimant));
         columns
@@ -231,11 +232,11 @@ impl Dialect {
     }
 
     /// Returns the time `length` after `start`. A length of zero gives 0, which has always passed.
-    fn deadline(&self, start: &str, length: Duration) -> String {
-        if length.is_zero() {
+    fn deadline(&self, start: &str, duration: Duration) -> String {
+        if duration.is_zero() {
             "0".to_owned()
         } else {
-            format!("{start}+{}", self.millis(length))
+            format!("{start}+{}", self.millis(duration))
         }
     }
 
@@ -247,12 +248,12 @@ impl Dialect {
 
         let mut columns = self.grant_columns(&row.grant, row.kind, &row.claimant);
         columns.extend([
-            ("state", self.text(row.phase.as_str())),
+            ("state", self.text_literal(row.phase.as_str())),
             ("slots", row.slots.to_string()),
             ("ttl_ms", self.millis(row.ttl)),
             ("renewals", self.number(row.renewals)),
-            ("revoked_by", self.optional(by)),
-            ("revoke_reason", self.optional(reason)),
+            ("revoked_by", self.optional_literal(by)),
+            ("revoke_reason", self.optional_literal(reason)),
             ("acquired_at", nullable(row.acquired_at)),
             ("expire_at", row.expires_at.to_string()),
             ("delay_ms", row.delay.to_string()),
@@ -275,10 +276,10 @@ impl Dialect {
 
         let mut columns = self.grant_columns(&entry.grant, entry.kind, &entry.claimant);
         columns.extend([
-            ("outcome", self.text(entry.ending.as_str())),
+            ("outcome", self.text_literal(entry.ending.as_str())),
             ("status", nullable(entry.status)),
             ("signal_no", nullable(entry.signal.filter(|no| *no >= 0))),
-            ("reason", self.optional(entry.reason.as_deref())),
+            ("reason", self.optional_literal(entry.reason.as_deref())),
             ("waited_ms", nullable(waited)),
             ("held_ms", self.millis(entry.held)),
             ("renewals", self.number(entry.renewals)),

@@ -52,7 +52,7 @@ pub(crate) fn join(parts: impl Iterator<Item = String>, separator: &str) -> Stri
 }
 
 /// Returns the part of an INSERT after its verb.
-pub(crate) fn into(table: &str, row: &[Assignment]) -> String {
+pub(crate) fn into_clause(table: &str, row: &[Assignment]) -> String {
     let (names, values): (Vec<_>, Vec<_>) = row.iter().map(|(name, sql)| (*name, &**sql)).unzip();
     let names = names.join(",");
     let values = values.join(",");
@@ -60,7 +60,7 @@ pub(crate) fn into(table: &str, row: &[Assignment]) -> String {
 }
 
 /// Returns the list after SET.
-pub(crate) fn assign(row: &[Assignment]) -> String {
+pub(crate) fn set_list(row: &[Assignment]) -> String {
     join(row.iter().map(|(name, to)| format!("{name}={to}")), ",")
 }
 
@@ -76,7 +76,7 @@ impl Dialect {
 
     /// Returns a text as a literal: verbatim if all its bytes are plain, and in hexadecimal digits
     /// otherwise.
-    pub(crate) fn text(&self, value: &str) -> String {
+    pub(crate) fn text_literal(&self, value: &str) -> String {
         if value.bytes().all(is_plain) {
             format!("'{value}'")
         } else {
@@ -85,9 +85,9 @@ impl Dialect {
         }
     }
 
-    pub(crate) fn optional(&self, value: Option<&str>) -> String {
+    pub(crate) fn optional_literal(&self, value: Option<&str>) -> String {
         match value {
-            Some(value) => self.text(value),
+            Some(value) => self.text_literal(value),
             None => "NULL".to_owned(),
         }
     }
@@ -96,24 +96,24 @@ impl Dialect {
         value.min(self.max_integer).to_string()
     }
 
-    pub(crate) fn millis(&self, length: Duration) -> String {
-        self.number(to_millis(length))
+    pub(crate) fn millis(&self, duration: Duration) -> String {
+        self.number(to_millis(duration))
     }
 
     /// Returns the time of day `length` ago.
-    pub(crate) fn ago(&self, length: Duration) -> String {
-        format!("{}-{}", self.now, self.millis(length))
+    pub(crate) fn ago(&self, duration: Duration) -> String {
+        format!("{}-{}", self.now, self.millis(duration))
     }
 
-    pub(super) fn owners(&self, ids: &[Owner]) -> String {
-        join(ids.iter().map(|id| self.text(id.as_str())), ",")
+    pub(super) fn owner_list(&self, ids: &[Owner]) -> String {
+        join(ids.iter().map(|id| self.text_literal(id.as_str())), ",")
     }
 
     /// Matches the rows of these keys, or of all keys if there are none.
-    pub(crate) fn of_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> String {
+    pub(crate) fn matches_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> String {
         let literals: Vec<_> = keys
             .into_iter()
-            .map(|key| self.text(key.as_str()))
+            .map(|key| self.text_literal(key.as_str()))
             .collect();
         match literals.as_slice() {
             [] => "TRUE".to_owned(),
@@ -122,33 +122,36 @@ impl Dialect {
         }
     }
 
-    pub(crate) fn of_slot(&self, key: &Key, slot: u16) -> String {
-        format!("{} AND slot={slot}", self.of_keys([key]))
+    pub(crate) fn matches_slot(&self, key: &Key, slot: u16) -> String {
+        format!("{} AND slot={slot}", self.matches_keys([key]))
     }
 
     /// Matches the rows that these attempts may have left under the key.
-    pub(crate) fn of_owners(&self, key: &Key, ids: &[Owner]) -> String {
-        let key = self.of_keys([key]);
-        let ids = self.owners(ids);
+    pub(crate) fn matches_owners(&self, key: &Key, ids: &[Owner]) -> String {
+        let key = self.matches_keys([key]);
+        let ids = self.owner_list(ids);
         format!("{key} AND owner_id IN ({ids})")
     }
 
     /// Matches the schedule state and the service of a key, or of all keys.
-    pub(crate) fn of_declarations(&self, key: Option<&Key>) -> String {
+    pub(crate) fn matches_declarations(&self, key: Option<&Key>) -> String {
         let slots = join(schedule_slots().map(|slot| slot.to_string()), ",");
-        format!("slot IN ({slots},{SERVICE_SLOT}) AND {}", self.of_keys(key))
+        format!(
+            "slot IN ({slots},{SERVICE_SLOT}) AND {}",
+            self.matches_keys(key)
+        )
     }
 
     /// Matches the history entries of a host.
-    pub(super) fn of_host(&self, name: &str, how: HostMatch) -> String {
+    pub(super) fn matches_host(&self, name: &str, how: HostMatch) -> String {
         let label = name.split('.').next().unwrap_or_default().to_lowercase();
         match how {
-            HostMatch::Exact => format!("host={}", self.text(name)),
+            HostMatch::Exact => format!("host={}", self.text_literal(name)),
             // SQLite knows the case of no other letters.
             HostMatch::FirstLabel if !label.is_ascii() => "TRUE".to_owned(),
             HostMatch::FirstLabel => {
-                let alone = self.text(&label);
-                let with_dot = self.text(&format!("{label}."));
+                let alone = self.text_literal(&label);
+                let with_dot = self.text_literal(&format!("{label}."));
                 let length = label.len() + 1;
                 format!("LOWER(SUBSTR(host,1,{length})) IN ({alone},{with_dot})")
             }
@@ -158,21 +161,21 @@ impl Dialect {
     /// Matches a row that has the same note as this one.
     pub(crate) fn has_note_of(&self, row: &Row) -> String {
         match &row.claimant.note {
-            Some(note) => format!("note={}", self.text(note)),
+            Some(note) => format!("note={}", self.text_literal(note)),
             None => "note IS NULL".to_owned(),
         }
     }
 
     /// Matches the history entry of a grant by its primary key.
-    pub(super) fn of_entry(&self, grant: &Grant) -> String {
-        let owner = self.text(grant.owner.as_str());
+    pub(super) fn matches_entry(&self, grant: &Grant) -> String {
+        let owner = self.text_literal(grant.owner.as_str());
         format!("owner_id={owner} AND token={}", grant.token)
     }
 
     /// Matches the row of a grant in the lock table.
-    pub(crate) fn of_grant(&self, grant: &Grant) -> String {
-        let slot = self.of_slot(&grant.key, grant.slot);
-        format!("{slot} AND {}", self.of_entry(grant))
+    pub(crate) fn matches_grant(&self, grant: &Grant) -> String {
+        let slot = self.matches_slot(&grant.key, grant.slot);
+        format!("{slot} AND {}", self.matches_entry(grant))
     }
 
     /// Inserts a row, or applies `changes` to the one with the same `unique` columns.
@@ -184,6 +187,6 @@ impl Dialect {
         changes: &str,
     ) -> String {
         let on_conflict = (self.on_conflict)(unique);
-        format!("INSERT {} {on_conflict} {changes}", into(table, row))
+        format!("INSERT {} {on_conflict} {changes}", into_clause(table, row))
     }
 }

@@ -56,7 +56,7 @@ enum Content {
 }
 
 impl OptionalColumn {
-    pub(crate) fn named(name: &str) -> Option<&'static Self> {
+    pub(crate) fn from_name(name: &str) -> Option<&'static Self> {
         OPTIONAL_COLUMNS.iter().find(|column| column.name == name)
     }
 
@@ -91,11 +91,14 @@ impl Dialect {
             match column.content {
                 Content::Output => {}
                 Content::BasicContext(text_of) => {
-                    columns.push((column.name, self.optional(text_of(context).as_deref())));
+                    columns.push((
+                        column.name,
+                        self.optional_literal(text_of(context).as_deref()),
+                    ));
                 }
                 Content::ExtraContext(text_of) => {
                     if let Some(text) = text_of(context) {
-                        columns.push((column.name, self.text(&text)));
+                        columns.push((column.name, self.text_literal(&text)));
                     }
                 }
             }
@@ -139,7 +142,7 @@ pub(crate) fn assert_ends_with_optional_columns<'a>(history: impl Iterator<Item 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::sql::dialect::assign;
+    use crate::store::sql::dialect::set_list;
 
     const SQL: Dialect = Dialect {
         prefix: "",
@@ -156,7 +159,7 @@ mod tests {
 
     fn stored_in(table: &[&str], context: &RunContext) -> Option<String> {
         let columns = SQL.storable_context(context, |name| table.contains(&name))?;
-        Some(assign(&columns))
+        Some(set_list(&columns))
     }
 
     #[test]
@@ -186,7 +189,7 @@ mod tests {
 
         assert!(!needs_extra_columns(&context));
         assert_eq!(
-            assign(&SQL.context_columns(&context)),
+            set_list(&SQL.context_columns(&context)),
             "due=NULL,directory=NULL"
         );
     }

@@ -107,7 +107,7 @@ impl Exchange {
     }
 
     /// Returns the server's error code if this statement failed.
-    pub(crate) fn failed_at(&self, statement: Handle) -> Option<&str> {
+    pub(crate) fn error_code_at(&self, statement: Handle) -> Option<&str> {
         if self.stopped == Some(statement) {
             self.code.as_deref()
         } else {

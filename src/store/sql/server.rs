@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Assignment, and_in_slots};
 use super::packet::{Packet, SqlClient, StatementResult};
-use super::tables::{Tables, page};
+use super::tables::{Tables, page_from_rows};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Acquired, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row, SHARED_SLOTS,
@@ -36,7 +36,7 @@ pub(crate) trait LockTable: Tables + SqlClient {
     fn insert_once(row: Vec<Assignment>) -> String;
 
     fn read_key(&mut self, key: &Key, slots: &[u16]) -> Result<KeyRows> {
-        let which = Self::SQL.of_keys([key]) + &and_in_slots(slots);
+        let which = Self::SQL.matches_keys([key]) + &and_in_slots(slots);
         let found = self.ask(Self::select_locks(&which))?;
         if let Some(rows) = KeyRows::read(&found)? {
             return Ok(rows);
@@ -56,7 +56,7 @@ pub(crate) trait LockTable: Tables + SqlClient {
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         let select = Self::select_locks(&Self::SQL.is_lease_after(after));
         let rows = self.select(&[format!("{select} LIMIT {limit}")], read_row)?;
-        Ok(page(rows, limit))
+        Ok(page_from_rows(rows, limit))
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
@@ -96,8 +96,8 @@ fn read_now(columns: &dyn Columns) -> Result<Now> {
 /// Reads a row, which may be obsolete, and the server's time.
 pub(crate) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
     let now = read_now(columns)?;
-    let acquired_at = columns.optional("acquired_ms")?;
-    let mut row = columns.lock(acquired_at.unwrap_or(now.clock), acquired_at)?;
+    let acquired_at = columns.optional_number("acquired_ms")?;
+    let mut row = columns.read_lock_row(acquired_at.unwrap_or(now.clock), acquired_at)?;
     // Stays in range whatever another program has written.
     row.expires_at = row.expires_at.max(0);
     Ok((row, now))
@@ -116,12 +116,12 @@ pub(crate) fn read_as<T>(
     Ok(accepted)
 }
 
-pub(crate) fn holders(result: &StatementResult) -> Result<Vec<Holder>> {
+pub(crate) fn read_holders(result: &StatementResult) -> Result<Vec<Holder>> {
     read_as(result, Row::holder)
 }
 
 /// Judges a renewal by whether it `extended` a row, and by the key's rows after it.
-pub(crate) fn renewed(
+pub(crate) fn judge_renewal(
     grant: &Grant,
     revive: Revive,
     extended: bool,
@@ -155,24 +155,24 @@ pub(crate) fn renewed(
 }
 
 /// The remaining time reported for an expired lease whose slot is still locked.
-const OVERDUE: Duration = Duration::from_millis(500);
+const OVERDUE_REMAINING: Duration = Duration::from_millis(500);
 
 /// Shows a slot as held to a client that failed to lock it, even if its lease has expired by the
 /// server's clock.
-pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
+pub(crate) fn show_as_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
     let expired = rows
         .iter_mut()
         .find(|row| row.grant.slot == slot && row.state == State::Expired);
     if let Some(row) = expired {
         row.state = State::Held;
-        row.remaining = OVERDUE;
+        row.remaining = OVERDUE_REMAINING;
     }
     rows
 }
 
 /// What an attempt does with a success in its slot.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Success {
+pub(crate) enum OnSuccessRow {
     Keep,
     Replace,
 }
@@ -183,13 +183,13 @@ pub(crate) enum Success {
 /// other rows, which in MySQL locks them and could deadlock.
 pub(crate) fn acquire(
     request: &Request,
-    mut attempt: impl FnMut(Success) -> Result<Acquired>,
+    mut attempt: impl FnMut(OnSuccessRow) -> Result<Acquired>,
 ) -> Result<Acquired> {
-    match attempt(Success::Keep)? {
+    match attempt(OnSuccessRow::Keep)? {
         Acquired::Busy(rows)
             if request.replaces_success_in(&rows) && !request.is_refused_by(&rows) =>
         {
-            attempt(Success::Replace)
+            attempt(OnSuccessRow::Replace)
         }
         answer => Ok(answer),
     }
@@ -198,13 +198,13 @@ pub(crate) fn acquire(
 /// Returns whether a job is to run in the requested slot. Other requests only clear an expired lease
 /// or declare an intent.
 pub(crate) fn is_for_a_job(request: &Request) -> bool {
-    request.terms.range().contains(&request.slot)
+    request.terms.slot_range().contains(&request.slot)
 }
 
 /// Contests a grant if `is_locked` finds a lock of `lock=row` or `lock=session` on a rival slot: an
 /// exclusive slot for a shared request, or vice versa. The rows alone may not show the rival,
 /// because `gc` deletes its row after a clock jump.
-pub(crate) fn unless_rival_is_locked(
+pub(crate) fn contest_if_rival_locked(
     answer: Acquired,
     request: &Request,
     is_locked: impl FnOnce(Range<u16>) -> Result<bool>,
@@ -217,7 +217,7 @@ pub(crate) fn unless_rival_is_locked(
     let Acquired::Granted(grant) = &answer else {
         return Ok(answer);
     };
-    if is_for_a_job(request) && is_locked(rivals).map_err(after_grant)? {
+    if is_for_a_job(request) && is_locked(rivals).map_err(error_after_grant)? {
         return Ok(Acquired::Contested(grant.clone(), Vec::new()));
     }
     Ok(answer)
@@ -226,14 +226,14 @@ pub(crate) fn unless_rival_is_locked(
 /// Converts an error that follows the commit of an attempt. The slot may be ours, so the caller
 /// has to treat the outcome as unknown.
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
-pub(crate) fn after_grant(error: StoreError) -> StoreError {
+pub(crate) fn error_after_grant(error: StoreError) -> StoreError {
     StoreError::Unavailable(error.to_string())
 }
 
 /// Returns the age of the rows to delete, if this call is to delete any. One call in 16 deletes a
 /// batch, which outpaces the table's growth and costs the other calls nothing.
 pub(crate) fn age_to_trim(retention: Retention) -> Option<Duration> {
-    let limit = retention.limit()?;
+    let limit = retention.max_age()?;
     if fastrand::u8(..16) == 0 {
         Some(limit)
     } else {
@@ -242,7 +242,7 @@ pub(crate) fn age_to_trim(retention: Retention) -> Option<Duration> {
 }
 
 /// Splits a schema file into statements, without comments.
-pub(crate) fn statements(schema: &str) -> Vec<String> {
+pub(crate) fn split_statements(schema: &str) -> Vec<String> {
     let code: Vec<_> = schema
         .lines()
         .map(|line| line.split(" -- ").next().unwrap_or_default().trim_end())

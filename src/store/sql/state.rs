@@ -3,7 +3,7 @@
 use std::mem;
 
 use super::packet::{Exchange, Handle, StatementResult};
-use super::server::{KeyRows, holders, read_as, read_row};
+use super::server::{KeyRows, read_as, read_holders, read_row};
 use crate::lock::{Ending, Entry, Grant, Row};
 use crate::store::Retention;
 
@@ -30,7 +30,7 @@ impl SqlState {
     ) {
         let rows = exchange.get(rows);
         let rows_at_grant = rows.and_then(|rows| KeyRows::read(rows).ok().flatten());
-        self.decision.await_with(rows_at_grant);
+        self.decision.expect_with_rows(rows_at_grant);
 
         let may_have_schedule = match rows.map(|rows| read_as(rows, Row::as_schedule)) {
             Some(Ok(schedules)) => !schedules.is_empty(),
@@ -54,7 +54,9 @@ fn ended_by_takeover(expired: &StatementResult, rows: Option<&StatementResult>) 
     let (expired_row, now) = expired.read(read_row).ok()?.pop()?;
     let predecessor = expired_row.holder(now)?;
 
-    let holders = rows.and_then(|rows| holders(rows).ok()).unwrap_or_default();
+    let holders = rows
+        .and_then(|rows| read_holders(rows).ok())
+        .unwrap_or_default();
     let successor = holders
         .iter()
         .find(|holder| holder.grant.slot == predecessor.grant.slot);
@@ -78,7 +80,7 @@ pub(crate) struct DecidingRead {
 }
 
 impl DecidingRead {
-    fn await_with(&mut self, rows_at_grant: Option<KeyRows>) {
+    fn expect_with_rows(&mut self, rows_at_grant: Option<KeyRows>) {
         self.is_pending = true;
         self.rows_at_grant = rows_at_grant;
     }
@@ -97,7 +99,7 @@ impl DecidingRead {
         self.rows_at_grant = None;
     }
 
-    pub(super) fn made(&mut self) {
+    pub(super) fn mark_done(&mut self) {
         self.is_pending = false;
     }
 }
@@ -123,12 +125,12 @@ impl RunRecords {
         self.is_missing_from_schedule
     }
 
-    pub(super) fn recorded_in_schedule(&mut self) {
+    pub(super) fn note_recorded_in_schedule(&mut self) {
         self.is_missing_from_schedule = false;
     }
 
     /// Notes that the transaction which was to record the run has not succeeded.
-    pub(super) fn not_recorded_after_all(&mut self) {
+    pub(super) fn note_recording_failed(&mut self) {
         self.is_missing_from_schedule = true;
     }
 
@@ -138,7 +140,7 @@ impl RunRecords {
     }
 
     /// Notes a combined release, and the run whose context it has dealt with, if any.
-    pub(super) fn released_with_context_of(&mut self, grant: Option<&Grant>) {
+    pub(super) fn note_combined_release(&mut self, grant: Option<&Grant>) {
         self.context_kept_for = grant.cloned();
     }
 

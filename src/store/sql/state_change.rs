@@ -4,7 +4,7 @@
 //! applied again to the rows as written so far. Where possible, the writes are sent as a *chain*:
 //! one transaction in which each write takes effect only if the previous write did.
 
-use super::dialect::assign;
+use super::dialect::set_list;
 use super::packet::{Handle, Packet};
 use super::server::{KeyRows, LockTable};
 use crate::lock::rules::Rows;
@@ -12,7 +12,7 @@ use crate::lock::{Grant, Key, Now, Row, is_state_slot, write_order};
 use crate::store::{Result, StoreError};
 
 /// How often a change is retried because other hosts have changed the same row.
-const ATTEMPTS: u32 = 20;
+const MAX_ATTEMPTS: u32 = 20;
 
 /// Applies a rule to the state rows of a key, without keeping one locked meanwhile. The rule
 /// sees the rows in `slots`, or all if there are none. It is applied again if another host has changed
@@ -24,7 +24,7 @@ pub(super) fn change_state<L: LockTable, T>(
     mut known: Option<KeyRows>,
     rule: impl Fn(&mut Rows, Now) -> T,
 ) -> Result<T> {
-    for _ in 0..ATTEMPTS {
+    for _ in 0..MAX_ATTEMPTS {
         let KeyRows { rows: before, now } = match known.take() {
             Some(known) => known,
             None => table.read_key(key, slots)?,
@@ -90,7 +90,7 @@ impl StateChange {
 
     /// Adds the chain to a transaction. Returns its last write, and a condition that holds if all
     /// have taken effect.
-    pub(super) fn chain<T: LockTable + ?Sized>(
+    pub(super) fn push_chain<T: LockTable + ?Sized>(
         &self,
         packet: &mut Packet,
     ) -> (Option<Handle>, String) {
@@ -118,7 +118,7 @@ impl StateChange {
             }
         }
         for grant in &self.removed {
-            table.execute(&T::SQL.delete_locks(&T::SQL.of_grant(grant)))?;
+            table.execute(&T::SQL.delete_locks(&T::SQL.matches_grant(grant)))?;
         }
         Ok(true)
     }
@@ -128,7 +128,7 @@ impl StateChange {
         if let Some([begin, _]) = T::BEGIN_AND_COMMIT {
             packet.push(begin);
         }
-        let (last_write, _) = self.chain::<T>(&mut packet);
+        let (last_write, _) = self.push_chain::<T>(&mut packet);
         if let Some([_, commit]) = T::BEGIN_AND_COMMIT {
             packet.push(commit);
         }
@@ -163,13 +163,13 @@ fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String
     ]);
 
     if before.is_none_or(|before| before.grant != row.grant) {
-        values.push(("owner_id", sql.text(row.grant.owner.as_str())));
+        values.push(("owner_id", sql.text_literal(row.grant.owner.as_str())));
         values.push(("acquired_at", T::ACQUIRED_NOW.to_owned()));
     }
 
     let Some(before) = before else {
         values.extend([
-            ("lock_key", sql.text(row.grant.key.as_str())),
+            ("lock_key", sql.text_literal(row.grant.key.as_str())),
             ("slot", row.grant.slot.to_string()),
             ("token", row.grant.token.to_string()),
             ("slots", "0".to_owned()),
@@ -179,8 +179,8 @@ fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String
     };
 
     let table = sql.table("lock");
-    let changes = assign(&values);
-    let which = sql.of_grant(&before.grant);
+    let changes = set_list(&values);
+    let which = sql.matches_grant(&before.grant);
     let same_note = sql.has_note_of(before);
     format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")
 }

@@ -3,14 +3,14 @@
 use std::slice;
 use std::time::Duration;
 
-use super::dialect::{Assignment, Dialect, assign, join};
+use super::dialect::{Assignment, Dialect, join, set_list};
 use crate::lock::{
     BLOCK_SLOT, Claimant, End, Entry, Grant, HOUR, Key, Kind, ORDER_SLOT, Owner, Revive,
     Revocation, SHARED_SLOTS, SLOTS_MAX, Skip, Ttl, Waiter,
 };
 use crate::store::RunContext;
 use crate::store::queue::WaiterAhead;
-use crate::store::{SWEEP, WAITER_FORGOTTEN};
+use crate::store::{SWEEP_BATCH_SIZE, WAITER_FORGOTTEN};
 
 /// Leases, where the server decides. These must agree with [`crate::lock::rules`].
 impl Dialect {
@@ -33,7 +33,7 @@ impl Dialect {
 
     /// Matches the row of a grant while its lease is held.
     pub(crate) fn is_held(&self, grant: &Grant, revive: Revive) -> String {
-        let is_held = format!("{} AND state='held'", self.of_grant(grant));
+        let is_held = format!("{} AND state='held'", self.matches_grant(grant));
         match revive {
             Revive::Allowed => is_held,
             Revive::Refused => format!("{is_held} AND expire_at>{}", self.clock),
@@ -42,7 +42,7 @@ impl Dialect {
 
     /// Matches the lease of a slot if it expired without a release.
     pub(crate) fn is_expired(&self, key: &Key, slot: u16) -> String {
-        let slot = self.of_slot(key, slot);
+        let slot = self.matches_slot(key, slot);
         let clock = self.clock;
         format!("{slot} AND state IN ('held','revoked') AND expire_at<={clock}")
     }
@@ -50,7 +50,7 @@ impl Dialect {
     /// Matches the row of a grant, unless its terms keep the slot closed after this end
     /// and the lease was not revoked.
     pub(crate) fn is_freed_by(&self, grant: &Grant, end: End) -> String {
-        let own = self.of_grant(grant);
+        let own = self.matches_grant(grant);
         let Self { clock, now, .. } = self;
         let done = match end {
             End::Dropped => return own,
@@ -77,14 +77,14 @@ impl Dialect {
         let table = self.table("lock");
         format!(
             "UPDATE {table} SET state='revoked', revoked_by={}, revoke_reason={} WHERE {}",
-            self.text(&revocation.by),
-            self.optional(revocation.reason.as_deref()),
+            self.text_literal(&revocation.by),
+            self.optional_literal(revocation.reason.as_deref()),
             self.is_held(grant, Revive::Refused)
         )
     }
 
     /// Ends a lease, but leaves its row, whose terms keep the slot closed.
-    pub(crate) fn close(&self, grant: &Grant, succeeded: bool) -> String {
+    pub(crate) fn close_lease(&self, grant: &Grant, succeeded: bool) -> String {
         let table = self.table("lock");
         let state = if succeeded { "done" } else { "released" };
         let clock = self.clock;
@@ -103,12 +103,12 @@ impl Dialect {
     pub(crate) fn block(
         &self,
         key: &Key,
-        length: Option<Duration>,
+        duration: Option<Duration>,
         by: &Claimant,
         own: &[Assignment],
     ) -> String {
-        let expire_at = match length {
-            Some(length) => format!("{}+{}", self.clock, self.millis(length)),
+        let expire_at = match duration {
+            Some(duration) => format!("{}+{}", self.clock, self.millis(duration)),
             None => i64::MAX.to_string(),
         };
 
@@ -122,7 +122,7 @@ impl Dialect {
         ]);
 
         // Key and slot stay the same.
-        let changes = assign(&row[2..]);
+        let changes = set_list(&row[2..]);
         self.upsert(&self.table("lock"), "lock_key,slot", &row, &changes)
     }
 
@@ -136,7 +136,7 @@ impl Dialect {
         let Some((key, slot)) = position else {
             return is_lease;
         };
-        let key = self.text(key.as_str());
+        let key = self.text_literal(key.as_str());
         format!("lock_key>={key} AND (lock_key>{key} OR slot>{slot}) AND {is_lease}")
     }
 }
@@ -144,16 +144,16 @@ impl Dialect {
 /// Waiters.
 impl Dialect {
     /// Inserts a waiter's row, with a column of the store's own, or updates its time.
-    pub(crate) fn show_waiter(&self, waiter: &Waiter, own: Option<Assignment>) -> String {
+    pub(crate) fn upsert_waiter(&self, waiter: &Waiter, own: Option<Assignment>) -> String {
         let clock = self.clock;
         let mut row = vec![
-            ("waiter_id", self.text(waiter.id.as_str())),
-            ("lock_key", self.text(waiter.key.as_str())),
+            ("waiter_id", self.text_literal(waiter.id.as_str())),
+            ("lock_key", self.text_literal(waiter.key.as_str())),
             ("since", format!("{clock}-{}", self.millis(waiter.waiting))),
             ("seen", clock.to_owned()),
-            ("host", self.text(&waiter.host)),
+            ("host", self.text_literal(&waiter.host)),
             ("pid", waiter.pid.to_string()),
-            ("user_name", self.text(&waiter.user)),
+            ("user_name", self.text_literal(&waiter.user)),
         ];
         if let Some(column) = own {
             row.push(column);
@@ -167,7 +167,7 @@ impl Dialect {
     pub(crate) fn is_waiting(&self, key: Option<&Key>) -> String {
         let clock = self.clock;
         let limit = self.millis(WAITER_FORGOTTEN);
-        let is_recent = format!("{} AND seen>{clock}-{limit}", self.of_keys(key));
+        let is_recent = format!("{} AND seen>{clock}-{limit}", self.matches_keys(key));
         if self.clock_restarts {
             format!("{is_recent} AND seen<={clock}")
         } else {
@@ -175,7 +175,7 @@ impl Dialect {
         }
     }
 
-    pub(crate) fn waiters(&self, key: Option<&Key>) -> String {
+    pub(crate) fn select_waiters(&self, key: Option<&Key>) -> String {
         let table = self.table("waiter");
         let clock = self.clock;
         let which = self.is_waiting(key);
@@ -186,9 +186,9 @@ impl Dialect {
     }
 
     /// Matches those of these waiters that have not renewed their rows since they were read.
-    pub(in crate::store) fn of_unchanged_waiters(&self, waiters: &[WaiterAhead]) -> String {
+    pub(in crate::store) fn matches_unchanged_waiters(&self, waiters: &[WaiterAhead]) -> String {
         let each = waiters.iter().map(|waiter| {
-            let id = self.text(waiter.id.as_str());
+            let id = self.text_literal(waiter.id.as_str());
             format!("(waiter_id={id} AND seen={})", waiter.version)
         });
         join(each, " OR ")
@@ -196,7 +196,7 @@ impl Dialect {
 
     pub(crate) fn forget_waiters(&self, ids: &[Owner]) -> String {
         let table = self.table("waiter");
-        let ids = self.owners(ids);
+        let ids = self.owner_list(ids);
         format!("DELETE FROM {table} WHERE waiter_id IN ({ids})")
     }
 }
@@ -204,15 +204,15 @@ impl Dialect {
 /// The history and the skip counters.
 impl Dialect {
     /// Like [`Self::of_keys`], for entries that are ordered [by time](Self::by_time).
-    pub(super) fn history_of(&self, keys: &[Key]) -> String {
+    pub(super) fn matches_history_keys(&self, keys: &[Key]) -> String {
         match keys {
             // The planner drops a column from the order if it equals a constant, but not for a list.
-            [key] if self.orders_by_key => self.of_keys([key, key]),
-            _ => self.of_keys(keys),
+            [key] if self.orders_by_key => self.matches_keys([key, key]),
+            _ => self.matches_keys(keys),
         }
     }
 
-    pub(super) fn by_time(&self, keys: &[Key], direction: &str) -> String {
+    pub(super) fn order_by_time(&self, keys: &[Key], direction: &str) -> String {
         match keys {
             [_] if self.orders_by_key => format!("lock_key {direction}, ended_at {direction}"),
             _ => format!("ended_at {direction}"),
@@ -220,7 +220,7 @@ impl Dialect {
     }
 
     pub(crate) fn keep_output(&self, grant: &Grant, output: &str) -> String {
-        self.update_entry(grant, &[("output", self.text(output))])
+        self.update_entry(grant, &[("output", self.text_literal(output))])
     }
 
     pub(crate) fn keep_context(&self, grant: &Grant, context: &RunContext) -> String {
@@ -229,22 +229,22 @@ impl Dialect {
 
     pub(super) fn update_entry(&self, grant: &Grant, columns: &[Assignment]) -> String {
         let table = self.table("history");
-        let changes = assign(columns);
-        let which = self.of_entry(grant);
+        let changes = set_list(columns);
+        let which = self.matches_entry(grant);
         format!("UPDATE {table} SET {changes} WHERE {which}")
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.
     /// The commands on the key have a query of their own, because one for both would have to sort.
-    pub(crate) fn oldest(&self, key: &Key, keep: Duration) -> [String; 2] {
+    pub(crate) fn select_oldest(&self, key: &Key, keep: Duration) -> [String; 2] {
         let table = self.table("history");
         let before = self.ago(keep);
-        [key, &Entry::key_of_commands(key)].map(|key| {
-            let by_time = self.by_time(slice::from_ref(key), "ASC");
-            let key = self.history_of(slice::from_ref(key));
+        [key, &Entry::operator_commands_key(key)].map(|key| {
+            let by_time = self.order_by_time(slice::from_ref(key), "ASC");
+            let key = self.matches_history_keys(slice::from_ref(key));
             format!(
                 "SELECT * FROM {table} WHERE {key} AND ended_at<{before} \
-                 ORDER BY {by_time}, token LIMIT {SWEEP}"
+                 ORDER BY {by_time}, token LIMIT {SWEEP_BATCH_SIZE}"
             )
         })
     }
@@ -263,9 +263,9 @@ impl Dialect {
         );
 
         let row = [
-            ("lock_key", self.text(skip.key.as_str())),
+            ("lock_key", self.text_literal(skip.key.as_str())),
             ("hour_at", format!("{now}-{now}%{HOUR}")),
-            ("cause", self.text(skip.cause.as_str())),
+            ("cause", self.text_literal(skip.cause.as_str())),
             ("token", token),
             ("skips", "1".to_owned()),
             ("in_a_row", "1".to_owned()),
@@ -276,7 +276,7 @@ impl Dialect {
 
     /// Deletes some skip counters of a key, or of all keys, that are older than `keep`.
     pub(crate) fn trim_skips(&self, key: Option<&Key>, keep: Duration) -> String {
-        let key = self.of_keys(key);
+        let key = self.matches_keys(key);
         let before = self.ago(keep);
         let which = format!("{key} AND hour_at<{before}-{HOUR}");
         self.delete_some("skip", "lock_key,hour_at,cause", &which, "hour_at")
@@ -296,9 +296,11 @@ impl Dialect {
     fn delete_some(&self, table: &str, unique: &str, which: &str, order: &str) -> String {
         let table = self.table(table);
         let which = if self.limits_deletes {
-            format!("{which} ORDER BY {order} LIMIT {SWEEP}")
+            format!("{which} ORDER BY {order} LIMIT {SWEEP_BATCH_SIZE}")
         } else {
-            format!("({unique}) IN (SELECT {unique} FROM {table} WHERE {which} LIMIT {SWEEP})")
+            format!(
+                "({unique}) IN (SELECT {unique} FROM {table} WHERE {which} LIMIT {SWEEP_BATCH_SIZE})"
+            )
         };
         format!("DELETE FROM {table} WHERE {which}")
     }

@@ -43,9 +43,9 @@ impl LastRecords<'_> {
         end: End,
         freeing: String,
     ) -> Handle {
-        let (_, is_written) = self.change.chain::<T>(packet);
+        let (_, is_written) = self.change.push_chain::<T>(packet);
         let ending = match end {
-            End::Finished { succeeded } if self.keeps_row => T::SQL.close(grant, succeeded),
+            End::Finished { succeeded } if self.keeps_row => T::SQL.close_lease(grant, succeeded),
             End::Finished { .. } | End::Dropped => freeing,
         };
         packet.push(format!("{ending} AND {is_written}"))
@@ -64,7 +64,11 @@ pub(in crate::store) trait SqlStore:
 
     /// Makes calls that read or change a key's state. If they decide whether a job runs, they have
     /// to see all earlier commits, even on a server that is behind.
-    fn for_state<T>(&mut self, is_deciding: bool, calls: impl FnOnce(&mut Self::Client) -> T) -> T;
+    fn with_state_client<T>(
+        &mut self,
+        is_deciding: bool,
+        calls: impl FnOnce(&mut Self::Client) -> T,
+    ) -> T;
 
     /// Returns whether this client adds to the history. It may read it either way.
     fn writes_history(&self) -> bool;
@@ -90,13 +94,13 @@ pub(in crate::store) trait SqlStore:
     fn has_column(probed: &StatementResult, name: &str) -> bool;
 
     /// Returns as much of a context as the history has columns for.
-    fn storable(context: &RunContext, probed: &StatementResult) -> Option<Vec<Assignment>> {
+    fn storable_columns(context: &RunContext, probed: &StatementResult) -> Option<Vec<Assignment>> {
         Self::Client::SQL.storable_context(context, |name| Self::has_column(probed, name))
     }
 
     /// Does what [`Locks::release`] does. With `last`, the answer is [`Released::NotHeld`] whenever
     /// the lease has not ended, and the store still counts as its holder then.
-    fn release_after(
+    fn release_with_last_records(
         &mut self,
         last: Option<&LastRecords<'_>>,
         grant: &Grant,
@@ -135,7 +139,7 @@ pub(in crate::store) trait SqlStore:
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().run.is_missing_from_schedule() || entry.every.is_some() {
-            let rule = |rows: &mut _, now| schedule::note_unscheduled(rows, entry, now);
+            let rule = |rows: &mut _, now| schedule::record_unscheduled_run_end(rows, entry, now);
             change_state(self.client(), key, &[], None, rule).ok();
         }
     }
@@ -149,13 +153,13 @@ impl<S: SqlStore> Backend for S {
 
 impl<S: SqlStore> Records for S {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
-        let query = S::Client::select_locks(&S::Client::SQL.of_declarations(key));
+        let query = S::Client::select_locks(&S::Client::SQL.matches_declarations(key));
         let answer = self.client().ask(query)?;
-        Ok(Declarations::among(answer.read(read_row)?))
+        Ok(Declarations::from_rows(answer.read(read_row)?))
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
-        let query = S::Client::select_locks(&S::Client::SQL.of_keys([key]));
+        let query = S::Client::select_locks(&S::Client::SQL.matches_keys([key]));
         read_as(&self.client().ask(query)?, Mark::read)
     }
 
@@ -172,13 +176,13 @@ impl<S: SqlStore> Records for S {
             Amendment::Decision | Amendment::EndOfRun => &[],
         };
         let known = if is_deciding { rows_at_grant } else { None };
-        let answer = self.for_state(is_deciding, |client| {
+        let answer = self.with_state_client(is_deciding, |client| {
             change_state(client, key, slots, known, rule)
         })?;
 
         match amendment {
-            Amendment::Decision | Amendment::OfSlots(_) => self.state().decision.made(),
-            Amendment::EndOfRun => self.state().run.recorded_in_schedule(),
+            Amendment::Decision | Amendment::OfSlots(_) => self.state().decision.mark_done(),
+            Amendment::EndOfRun => self.state().run.note_recorded_in_schedule(),
         }
         Ok(vec![answer])
     }
@@ -196,7 +200,7 @@ impl<S: SqlStore> Records for S {
         }
 
         let grant = &entry.grant;
-        let of_key = S::Client::SQL.of_keys([&grant.key]);
+        let of_key = S::Client::SQL.matches_keys([&grant.key]);
         let mut packet = Packet::default();
         let read = packet.push(S::Client::select_locks(&of_key));
         let probe = if context.is_some() && self.writes_history() {
@@ -204,7 +208,7 @@ impl<S: SqlStore> Records for S {
         } else {
             None
         };
-        let exchange = self.for_state(false, |client| client.exchange(&packet));
+        let exchange = self.with_state_client(false, |client| client.exchange(&packet));
 
         let (before, now) = match exchange.answer(read).and_then(KeyRows::read) {
             Ok(Some(KeyRows { rows, now })) => (rows, now),
@@ -222,7 +226,7 @@ impl<S: SqlStore> Records for S {
         }
 
         let context_columns = match (context, probed) {
-            (Some(context), Some(probed)) => S::storable(context, probed),
+            (Some(context), Some(probed)) => S::storable_columns(context, probed),
             _ => None,
         };
         let last = LastRecords {
@@ -233,16 +237,16 @@ impl<S: SqlStore> Records for S {
 
         // The rule has recorded the run in the schedule, so the release must not.
         let was_missing = self.state().run.is_missing_from_schedule();
-        self.state().run.recorded_in_schedule();
-        let answer = self.release_after(Some(&last), grant, end, Some(entry));
+        self.state().run.note_recorded_in_schedule();
+        let answer = self.release_with_last_records(Some(&last), grant, end, Some(entry));
         if let Ok(Released::Released) = answer {
             let kept_for = if probed.is_some() { Some(grant) } else { None };
-            self.state().run.released_with_context_of(kept_for);
+            self.state().run.note_combined_release(kept_for);
             return Ok(true);
         }
 
         if was_missing {
-            self.state().run.not_recorded_after_all();
+            self.state().run.note_recording_failed();
         }
         match answer {
             Ok(_) | Err(Transient(_) | Denied(_) | Schema(_)) => Ok(false),
@@ -262,7 +266,7 @@ impl<S: SqlStore> Records for S {
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let sql = S::Client::SQL;
         let deletions: Vec<_> = retired_slots()
-            .map(|slot| sql.delete_locks(&sql.of_slot(key, slot)))
+            .map(|slot| sql.delete_locks(&sql.matches_slot(key, slot)))
             .collect();
         let results = self.client().exchange_all(&deletions)?;
         Ok(results.iter().any(|result| result.affected > 0))
@@ -296,7 +300,7 @@ impl<S: SqlStore> History for S {
         ends: Ends,
         limit: u32,
     ) -> Result<Vec<Entry>> {
-        self.client().last(searches, ends, limit)
+        self.client().latest_entries(searches, ends, limit)
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
@@ -330,7 +334,7 @@ impl<S: SqlStore> History for S {
         }
 
         let probed = self.client().ask(S::CONTEXT_PROBE)?;
-        if let Some(columns) = S::storable(context, &probed) {
+        if let Some(columns) = S::storable_columns(context, &probed) {
             self.client().ask(sql.update_entry(grant, &columns))?;
         }
         Ok(())

@@ -8,19 +8,20 @@ use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use super::optional_columns::read_context;
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
-use crate::store::history::{HostMatch, in_order};
+use crate::store::history::{HostMatch, sorted_entries};
 use crate::store::{
-    Finding, GROWTH, HistoryPage, Page, Result, Retention, RunContext, SWEEP, Span, Swept, TRIMMING,
+    Finding, GROWTH_CHECK, HistoryPage, Page, Result, Retention, RunContext, SWEEP_BATCH_SIZE,
+    Span, Swept, TRIMMING_CHECK,
 };
 
 /// How many entries a store examines for one page.
-const PAGE: usize = 4000;
+const ENTRIES_PER_PAGE: usize = 4000;
 
 /// How many keys or grants one statement names.
-const BATCH: usize = 100;
+const BATCH_SIZE: usize = 100;
 
 /// How many entries make a history large: about 16 MB.
-const LARGE: u32 = 50_000;
+const LARGE_HISTORY: u32 = 50_000;
 
 /// Access to dblock's tables: a connection, or a transaction.
 pub(crate) trait Tables {
@@ -50,7 +51,7 @@ pub(crate) trait Tables {
     }
 
     /// Returns the FROM and WHERE of a search in the history. A store may steer it to an index.
-    fn search(&self, _keys: &[Key], _ends: Ends, which: &str) -> String {
+    fn search_clause(&self, _keys: &[Key], _ends: Ends, which: &str) -> String {
         let table = Self::SQL.table("history");
         format!("FROM {table} WHERE {which}")
     }
@@ -62,7 +63,7 @@ pub(crate) trait Tables {
             .map(|keys| select_entries(self, keys, query, span, host, "DESC"))
             .collect();
 
-        let mut entries = in_order(self.select(&queries, |row| row.entry())?);
+        let mut entries = sorted_entries(self.select(&queries, |row| row.entry())?);
         // A key may have been named twice.
         entries.dedup();
         let excess = entries.len().saturating_sub(query.limit as usize);
@@ -73,26 +74,31 @@ pub(crate) trait Tables {
     /// Reads a page. Its size counts the rows that are examined, not those that match:
     /// a search for something rare would otherwise outlast the time limit of a call.
     fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
-        let order = order_of(span);
-        let share = PAGE.div_ceil(query.keys.len().max(1));
+        let order = sort_direction(span);
+        let share = ENTRIES_PER_PAGE.div_ceil(query.keys.len().max(1));
 
         let mut edge_queries = Vec::new();
         for keys in index_ranges(query) {
-            let from = within(self, keys, query, span);
-            let by_time = Self::SQL.by_time(keys, order);
+            let from = indexed_search(self, keys, query, span);
+            let by_time = Self::SQL.order_by_time(keys, order);
             edge_queries.push(format!(
                 "SELECT ended_at {from} ORDER BY {by_time} LIMIT 1 OFFSET {share}"
             ));
         }
         let edges = self.select(&edge_queries, |row| row.number("ended_at"))?;
 
-        let (page, rest) = span.split(edges);
+        let (page, rest) = span.split_off_page(edges);
         let entries = self.history(query, page, host)?;
         Ok(HistoryPage { entries, rest })
     }
 
     /// See [`Store::last_entries`](crate::store::Store::last_entries).
-    fn last(&mut self, searches: &[(Key, Span)], ends: Ends, limit: u32) -> Result<Vec<Entry>> {
+    fn latest_entries(
+        &mut self,
+        searches: &[(Key, Span)],
+        ends: Ends,
+        limit: u32,
+    ) -> Result<Vec<Entry>> {
         let query = Query {
             ends,
             limit,
@@ -100,12 +106,19 @@ pub(crate) trait Tables {
         };
 
         let mut entries = Vec::new();
-        for batch in searches.chunks(BATCH) {
+        for batch in searches.chunks(BATCH_SIZE) {
             let queries: Vec<_> = batch
                 .iter()
                 .map(|(key, span)| {
                     let keys = slice::from_ref(key);
-                    select_entries(self, keys, &query, *span, HostMatch::Exact, order_of(*span))
+                    select_entries(
+                        self,
+                        keys,
+                        &query,
+                        *span,
+                        HostMatch::Exact,
+                        sort_direction(*span),
+                    )
                 })
                 .collect();
             entries.extend(self.select(&queries, |row| row.entry())?);
@@ -116,8 +129,11 @@ pub(crate) trait Tables {
     fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
         let table = Self::SQL.table("history");
         let mut found = HashMap::new();
-        for grants in grants.chunks(BATCH) {
-            let which = join(grants.iter().map(|grant| Self::SQL.of_entry(grant)), " OR ");
+        for grants in grants.chunks(BATCH_SIZE) {
+            let which = join(
+                grants.iter().map(|grant| Self::SQL.matches_entry(grant)),
+                " OR ",
+            );
             // The table of an earlier version has no column for the output.
             let query = format!("SELECT * FROM {table} WHERE {which}");
             let rows = self.select(&[query], |row| {
@@ -136,7 +152,7 @@ pub(crate) trait Tables {
     fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
         let table = Self::SQL.table("history");
         let mut found = HashMap::new();
-        for grants in grants.chunks(PAGE) {
+        for grants in grants.chunks(ENTRIES_PER_PAGE) {
             let tokens = join(
                 grants.iter().map(|grant| Self::SQL.number(grant.token.0)),
                 ",",
@@ -162,16 +178,19 @@ pub(crate) trait Tables {
         }
 
         if !old.is_empty() && self.may_trim(retention) {
-            let which = join(old.iter().map(|old| Self::SQL.of_entry(&old.grant)), " OR ");
+            let which = join(
+                old.iter().map(|old| Self::SQL.matches_entry(&old.grant)),
+                " OR ",
+            );
             self.execute(&format!("DELETE FROM {table} WHERE {which}"))?;
         }
         Ok(())
     }
 
     /// Reports a history that runs do not trim. One that cannot be read is not reported.
-    fn growth(&mut self) -> Option<Finding> {
+    fn growth_finding(&mut self) -> Option<Finding> {
         let table = Self::SQL.table("history");
-        let query = format!("SELECT ended_at FROM {table} LIMIT 1 OFFSET {LARGE}");
+        let query = format!("SELECT ended_at FROM {table} LIMIT 1 OFFSET {LARGE_HISTORY}");
         let is_large = !self.select(&[query], |_| Ok(())).ok()?.is_empty();
         if self.is_trimming_enabled() {
             return None;
@@ -181,11 +200,11 @@ pub(crate) trait Tables {
         let remedy = "to let runs delete entries older than history-keep (default:\n\
                       two years), run as an administrator: dblock init --trim-history";
         if is_large {
-            let seen = format!("the history has more than {LARGE} entries");
-            Some(Finding::warning(GROWTH, seen, why, remedy))
+            let seen = format!("the history has more than {LARGE_HISTORY} entries");
+            Some(Finding::warning(GROWTH_CHECK, seen, why, remedy))
         } else {
             let seen = "runs do not apply history-keep to the history";
-            Some(Finding::warning(TRIMMING, seen, why, remedy))
+            Some(Finding::warning(TRIMMING_CHECK, seen, why, remedy))
         }
     }
 
@@ -193,8 +212,11 @@ pub(crate) trait Tables {
         let table = Self::SQL.table("skip");
         // The order is the same, but for one key only this form leads the servers to the primary key.
         let (mut which, order) = match keys {
-            [key] => (Self::SQL.of_keys([key, key]), "lock_key DESC, hour_at DESC"),
-            _ => (Self::SQL.of_keys(keys), "hour_at DESC, lock_key DESC"),
+            [key] => (
+                Self::SQL.matches_keys([key, key]),
+                "lock_key DESC, hour_at DESC",
+            ),
+            _ => (Self::SQL.matches_keys(keys), "hour_at DESC, lock_key DESC"),
         };
         if let Some(age) = since {
             let since = Self::SQL.ago(age);
@@ -211,7 +233,7 @@ pub(crate) trait Tables {
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.select(&[Self::SQL.waiters(key)], |row| row.waiter())
+        self.select(&[Self::SQL.select_waiters(key)], |row| row.waiter())
     }
 }
 
@@ -223,7 +245,12 @@ fn index_ranges(query: &Query) -> impl Iterator<Item = &[Key]> {
 }
 
 /// Returns the part of a search that an index answers.
-fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Span) -> String {
+fn indexed_search<T: Tables + ?Sized>(
+    tables: &T,
+    keys: &[Key],
+    query: &Query,
+    span: Span,
+) -> String {
     let sql = T::SQL;
     let Span { from, to, .. } = span;
     // Combine the two lower bounds, because SQLite would use only one of them for the index seek.
@@ -233,9 +260,9 @@ fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Spa
     };
     let which = format!(
         "{} AND ended_at BETWEEN {from} AND {to}",
-        sql.history_of(keys)
+        sql.matches_history_keys(keys)
     );
-    tables.search(keys, query.ends, &which)
+    tables.search_clause(keys, query.ends, &which)
 }
 
 /// Selects the entries of `keys` that match the rest of a query: the latest if `order` is `DESC`.
@@ -247,24 +274,24 @@ fn select_entries<T: Tables + ?Sized>(
     host: HostMatch,
     order: &str,
 ) -> String {
-    let mut from = within(tables, keys, query, span);
+    let mut from = indexed_search(tables, keys, query, span);
     if let Some(name) = &query.host {
-        from += &format!(" AND {}", T::SQL.of_host(name, host));
+        from += &format!(" AND {}", T::SQL.matches_host(name, host));
     }
 
-    let ended = ended(query.ends);
+    let ended = matches_ends(query.ends);
     let limit = query.limit;
-    let by_time = T::SQL.by_time(keys, order);
+    let by_time = T::SQL.order_by_time(keys, order);
     format!("SELECT * {from} AND {ended} ORDER BY {by_time}, token {order} LIMIT {limit}")
 }
 
 /// Returns the direction of a span in SQL.
-pub(crate) fn order_of(span: Span) -> &'static str {
+pub(crate) fn sort_direction(span: Span) -> &'static str {
     if span.backwards { "DESC" } else { "ASC" }
 }
 
 /// Matches entries by their ending, like [`Query::asks_for`].
-pub(crate) fn ended(ends: Ends) -> String {
+pub(crate) fn matches_ends(ends: Ends) -> String {
     // A stored format: this text marks the successes in existing histories, so it cannot change.
     let accepted = Entry::ACCEPTED;
     let succeeded = format!("outcome='exited' AND (status=0 OR COALESCE(reason,'')='{accepted}')");
@@ -276,7 +303,7 @@ pub(crate) fn ended(ends: Ends) -> String {
 }
 
 /// Makes a page of the rows that a query with this limit has found.
-pub(crate) fn page(rows: Vec<(Row, Now)>, limit: u32) -> Page {
+pub(crate) fn page_from_rows(rows: Vec<(Row, Now)>, limit: u32) -> Page {
     let is_full = rows.len() >= limit as usize;
     let next = match rows.last() {
         Some((last, _)) if is_full => Some((last.grant.key.clone(), last.grant.slot)),
@@ -293,7 +320,7 @@ pub(crate) fn page(rows: Vec<(Row, Now)>, limit: u32) -> Page {
 impl Swept {
     /// Sums up the counts of [`Dialect::sweep`], and the `deleted` ones among the `found`
     /// rows of the lock table.
-    pub(crate) fn of(
+    pub(crate) fn from_counts(
         counts: &[u64],
         found: usize,
         deleted: impl Iterator<Item = (Row, Now)>,
@@ -301,7 +328,7 @@ impl Swept {
         let mut swept = Self {
             waiters: counts[0],
             entries: counts[1] + counts[2],
-            more: found == SWEEP as usize || counts.contains(&SWEEP.into()),
+            more: found == SWEEP_BATCH_SIZE as usize || counts.contains(&SWEEP_BATCH_SIZE.into()),
             ..Self::default()
         };
         for (row, now) in deleted {

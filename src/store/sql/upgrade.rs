@@ -31,7 +31,7 @@ impl Addition {
     /// Returns the optional column of the history that this adds, if it adds one.
     pub(crate) fn optional_column(&self) -> Option<&'static OptionalColumn> {
         let (_, column) = self.name.split_once("history.")?;
-        OptionalColumn::named(column)
+        OptionalColumn::from_name(column)
     }
 
     fn description(&self) -> String {
@@ -48,7 +48,7 @@ impl Addition {
 
 /// Returns the warning about these additions, if there are any. It is no failure, because locks
 /// work without them.
-pub(crate) fn incomplete(additions: &[Addition], remedy: String) -> Option<Finding> {
+pub(crate) fn incomplete_schema_finding(additions: &[Addition], remedy: String) -> Option<Finding> {
     if additions.is_empty() {
         return None;
     }
@@ -65,7 +65,7 @@ pub(crate) fn incomplete(additions: &[Addition], remedy: String) -> Option<Findi
 
 /// Returns the advice on how to upgrade the tables on a database server. `preamble` has the
 /// statements that an administrator must run first.
-pub(crate) fn for_administrator(preamble: &[String], additions: &[Addition]) -> String {
+pub(crate) fn administrator_advice(preamble: &[String], additions: &[Addition]) -> String {
     let statements = preamble
         .iter()
         .chain(additions.iter().map(|addition| &addition.statement));
@@ -81,7 +81,7 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
     Ok(match found {
         Ok(None) => Finding::fine(CHECK, "the tables are up to date"),
         Ok(Some(finding)) => finding,
-        Err(StoreError::Schema(text)) => unfit_tables(&text),
+        Err(StoreError::Schema(text)) => unfit_tables_finding(&text),
         Err(error) if error.is_retryable() => Finding::warning(
             CHECK,
             error.to_string(),
@@ -93,7 +93,7 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
 }
 
 /// Returns the finding for the text of a [`StoreError::Schema`].
-fn unfit_tables(text: &str) -> Finding {
+fn unfit_tables_finding(text: &str) -> Finding {
     let why = "dblock refuses all locks, because they might not be exclusive";
     if let Some((problem, remedy)) = phrases::split_off_statements(text) {
         return Finding::failure(CHECK, problem, why, remedy);
@@ -113,7 +113,7 @@ fn unfit_tables(text: &str) -> Finding {
 
 /// Returns the finding for tables that are complete as far as the account can see. It is not a
 /// warning, because the privilege check already warns about the `unseen` tables.
-pub(crate) fn partly_checked(unseen: &[&str]) -> Option<Finding> {
+pub(crate) fn partly_checked_finding(unseen: &[&str]) -> Option<Finding> {
     if unseen.is_empty() {
         return None;
     }

@@ -16,7 +16,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
         ..Capabilities::everything(&["SQLite"])
     },
     read_url,
-    endpoint,
+    endpoint: build_endpoint,
 };
 
 const NO_PATH: &str = "the path is missing: expected sqlite:PATH";
@@ -44,7 +44,7 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     Ok(vec![(Field::Path, rest.to_owned())])
 }
 
-fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let path = fields.get(Field::Path).ok_or(UrlError::new(NO_PATH))?;
     Ok(Box::new(LockFile(PathBuf::from(path))))
 }

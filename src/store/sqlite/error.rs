@@ -19,7 +19,7 @@ pub(super) fn unavailable(path: &Path, why: &str) -> StoreError {
 }
 
 /// Classifies a system error from opening the file.
-pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
+pub(super) fn open_error(path: &Path, error: &io::Error) -> StoreError {
     let text = format!("cannot open {}: {}", path.display(), describe(error));
     match error.kind() {
         io::ErrorKind::PermissionDenied => StoreError::Denied(text),
@@ -31,7 +31,7 @@ pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
 const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files; dblock starts a \
      new one, without the blocks, schedules and history, so declare your jobs again";
 
-pub(super) fn broken(path: &Path, what: &str) -> StoreError {
+pub(super) fn broken_file(path: &Path, what: &str) -> StoreError {
     StoreError::Schema(format!(
         "the lock file {} {what}; {REPLACE_FILE}",
         path.display()
@@ -45,7 +45,7 @@ pub(super) fn disk_full() -> Error {
 
 /// Returns the meaning of an SQLite error. The next process that opens the file rolls
 /// back an uncommitted transaction, so only a failed commit could leave a doubt.
-pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
+pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
     let file = path.display();
     let text = error.to_string();
     if let Some(missing) = missing_object(&text) {
@@ -96,9 +96,9 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
         Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
             "{file} is not a dblock lock file; check the path or, if it was one: {REPLACE_FILE}"
         )),
-        Some(ErrorCode::DatabaseCorrupt) => broken(path, "is damaged"),
+        Some(ErrorCode::DatabaseCorrupt) => broken_file(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
-            broken(path, "has tables that reject dblock's rows")
+            broken_file(path, "has tables that reject dblock's rows")
         }
         Some(ErrorCode::SystemIoFailure) => unavailable(
             path,
@@ -106,7 +106,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
              the kernel's log (dmesg)",
         ),
         Some(ErrorCode::OutOfMemory) => unavailable(path, "out of memory; check ulimit -v"),
-        _ if text.contains("unsupported file format") => broken(path, "is damaged"),
+        _ if text.contains("unsupported file format") => broken_file(path, "is damaged"),
         // Nothing but SQLite's own words can help with an unforeseen error.
         _ => unavailable(
             path,

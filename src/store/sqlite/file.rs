@@ -41,7 +41,7 @@ pub(super) fn identity(path: &Path) -> io::Result<(u64, u64)> {
 }
 
 /// Returns the name of a file that SQLite keeps next to the database.
-pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
+pub(super) fn sibling_path(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
@@ -49,7 +49,7 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
 
 /// Returns a stopped process that has one of SQLite's write locks (proc_locks(5)).
 pub(super) fn paused_writer(path: &Path) -> Option<Pid> {
-    let index = beside(&fs::canonicalize(path).ok()?, "-shm");
+    let index = sibling_path(&fs::canonicalize(path).ok()?, "-shm");
     // Match only the inode: on some file systems, stat(2) and `/proc/locks` report different device
     // numbers.
     let inode = format!(":{}", identity(&index).ok()?.1);
@@ -73,10 +73,10 @@ fn writer_of(line: &str, inode: &str) -> Option<Pid> {
 
 /// Returns why the locks of a file would not exclude all of its users, if so. `path`
 /// must not contain symbolic links.
-pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
+pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
     let file = open_path(path)?;
     let folder = open_path(path.parent().unwrap_or(Path::new("/")))?;
-    if let (Some(own), Some(around)) = (mount(&file), mount(&folder))
+    if let (Some(own), Some(around)) = (mount_id(&file), mount_id(&folder))
         && own != around
     {
         let why = "is mounted without its directory, which contains its locks: mount the directory";
@@ -93,9 +93,9 @@ pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
     let shared = match kind {
         FUSE => {
             let mounts = fs::read("/proc/self/mountinfo").unwrap_or_default();
-            mount(&file).and_then(|id| shared_fuse(&String::from_utf8_lossy(&mounts), &id))
+            mount_id(&file).and_then(|id| shared_fuse_name(&String::from_utf8_lossy(&mounts), &id))
         }
-        kind => shared_by_hosts(kind),
+        kind => shared_file_system_name(kind),
     };
     Ok(shared.map(|name| {
         format!(
@@ -114,7 +114,7 @@ fn open_path(path: &Path) -> io::Result<File> {
 }
 
 /// Returns the id of the mount in which a file was found, if the kernel reports it.
-fn mount(file: &File) -> Option<String> {
+fn mount_id(file: &File) -> Option<String> {
     if let Ok(facts) = statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID)
         && facts.stx_mask & StatxFlags::MNT_ID.bits() != 0
     {
@@ -132,7 +132,7 @@ fn mount(file: &File) -> Option<String> {
 /// Returns the name of a file system type (statfs(2), `f_type`) that several hosts may use at once.
 /// The hosts do not share the memory that holds SQLite's WAL index, and often do not share file
 /// locks either.
-fn shared_by_hosts(kind: u32) -> Option<&'static str> {
+fn shared_file_system_name(kind: u32) -> Option<&'static str> {
     Some(match kind {
         0x6969 => "NFS",
         0x517b | 0xfe53_4d42 | 0xff53_4d42 => "SMB",
@@ -181,7 +181,7 @@ const SHARED_FUSE: &[&str] = &[
 
 /// Returns the name of the FUSE mount with this id, if hosts share it. A driver gives its
 /// name as the subtype or as the source (proc_pid_mountinfo(5)).
-fn shared_fuse(mounts: &str, id: &str) -> Option<&'static str> {
+fn shared_fuse_name(mounts: &str, id: &str) -> Option<&'static str> {
     let line = mounts
         .lines()
         .find(|line| line.split(' ').next() == Some(id))?;
@@ -195,16 +195,16 @@ fn shared_fuse(mounts: &str, id: &str) -> Option<&'static str> {
 
 /// The write-ahead log, for dblock's own use besides SQLite's.
 #[derive(Debug)]
-pub(super) struct Log(File);
+pub(super) struct WriteAheadLog(File);
 
-impl Log {
+impl WriteAheadLog {
     /// Opens the log of a database that has been read from.
     pub(super) fn open(path: &Path, writable: bool) -> io::Result<Self> {
         // SQLite has no locks on this file that a close could release.
         OpenOptions::new()
             .read(true)
             .write(writable)
-            .open(beside(path, "-wal"))
+            .open(sibling_path(path, "-wal"))
             .map(Self)
     }
 
@@ -245,8 +245,8 @@ impl Log {
     /// Marks a grant as that of a living process, until this process closes the log
     /// or ends. The mark is a lock in the kernel's memory, so it exists in no other
     /// kernel, and not after a reboot.
-    pub(super) fn mark(&self, token: u64) {
-        if let Some(lock) = byte(libc::F_RDLCK, token) {
+    pub(super) fn mark_grant_alive(&self, token: u64) {
+        if let Some(lock) = byte_lock(libc::F_RDLCK, token) {
             // Without a mark, the grant is judged by its time.
             fcntl(&self.0, FcntlArg::F_OFD_SETLK(&lock)).ok();
         }
@@ -254,7 +254,7 @@ impl Log {
 
     /// Returns whether another process has marked the grant.
     pub(super) fn is_marked(&self, token: u64) -> bool {
-        let Some(mut lock) = byte(libc::F_WRLCK, token) else {
+        let Some(mut lock) = byte_lock(libc::F_WRLCK, token) else {
             return false;
         };
         fcntl(&self.0, FcntlArg::F_OFD_GETLK(&mut lock)).is_ok()
@@ -269,7 +269,7 @@ pub(super) fn size_limit() -> u64 {
 
 /// Returns a lock on the byte whose offset is the token (fcntl_locking(2)). The file
 /// is never that long, and does not have to be.
-fn byte(kind: i32, token: u64) -> Option<libc::flock> {
+fn byte_lock(kind: i32, token: u64) -> Option<libc::flock> {
     Some(libc::flock {
         l_type: i16::try_from(kind).ok()?,
         l_whence: i16::try_from(libc::SEEK_SET).ok()?,
@@ -308,7 +308,7 @@ mod tests {
                       13 1 0:3 / /b rw - virtiofs home rw\n\
                       14 1 0:4 / /c rw - fuse mfs#master:9421 rw\n\
                       15 1 8:1 / /d rw - fuseblk /dev/sda1 rw";
-        let found = ["1", "12", "13", "14", "15"].map(|id| shared_fuse(mounts, id));
+        let found = ["1", "12", "13", "14", "15"].map(|id| shared_fuse_name(mounts, id));
         assert_eq!(
             found,
             [None, Some("sshfs"), Some("virtiofs"), Some("mfs"), None]
@@ -317,9 +317,9 @@ mod tests {
 
     #[test]
     fn file_systems_of_several_hosts_are_known() {
-        assert_eq!(shared_by_hosts(0x6969), Some("NFS"));
+        assert_eq!(shared_file_system_name(0x6969), Some("NFS"));
         for local in [0xef53, 0x0102_1994, 0x794c_7630, 0x5846_5342] {
-            assert_eq!(shared_by_hosts(local), None, "{local:x}");
+            assert_eq!(shared_file_system_name(local), None, "{local:x}");
         }
     }
 
@@ -329,9 +329,9 @@ mod tests {
         let folder = fs::canonicalize(folder.path()).expect("it is there");
         let path = folder.join("locks.db");
         create(&path);
-        assert_eq!(unsafe_because(&path).expect("a file"), None);
+        assert_eq!(unsafe_reason(&path).expect("a file"), None);
         fs::hard_link(&path, folder.join("other.db")).expect("a link");
-        let why = unsafe_because(&path).expect("a file");
+        let why = unsafe_reason(&path).expect("a file");
         assert!(why.is_some_and(|why| why.contains("hard link")));
     }
 
@@ -339,11 +339,11 @@ mod tests {
     fn a_mark_lasts_as_long_as_its_log_is_open() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("locks.db");
-        fs::write(beside(&path, "-wal"), "").expect("a file");
-        let open = || Log::open(&path, true).expect("a log");
+        fs::write(sibling_path(&path, "-wal"), "").expect("a file");
+        let open = || WriteAheadLog::open(&path, true).expect("a log");
         let (holder, other) = (open(), open());
         let token = 1_700_000_000_000_000;
-        holder.mark(token);
+        holder.mark_grant_alive(token);
         assert!(other.is_marked(token));
         assert!(!other.is_marked(token + 1));
         drop(holder);

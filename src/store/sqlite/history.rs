@@ -2,16 +2,18 @@
 
 use std::collections::HashMap;
 
-use super::error::fault;
-use super::open::{SPARE, empty_pages};
+use super::error::classify;
+use super::open::{SPARE_BYTES, count_empty_pages};
 use super::schema::{self, NOT_ZERO};
 use super::transaction::{SQL, Transaction};
 use crate::lock::{Ends, Entry, Key};
-use crate::store::sql::{Columns, Dialect, Result, Tables, ended, into, order_of};
+use crate::store::sql::{
+    Columns, Dialect, Result, Tables, into_clause, matches_ends, sort_direction,
+};
 use crate::store::{Retention, Span};
 
 /// How many entries a release deletes at most. Each costs up to three pages in the log.
-const TRIM: usize = 4;
+const MAX_TRIMMED_ENTRIES: usize = 4;
 
 impl Tables for Transaction<'_> {
     const SQL: Dialect = SQL;
@@ -36,7 +38,7 @@ impl Tables for Transaction<'_> {
         schema::is_trimming_enabled(&self.file.connection) == Ok(true)
     }
 
-    fn search(&self, keys: &[Key], ends: Ends, which: &str) -> String {
+    fn search_clause(&self, keys: &[Key], ends: Ends, which: &str) -> String {
         // Without statistics, SQLite prefers the index that saves it from sorting.
         let index = if self.file.is_indexed && !keys.is_empty() {
             "INDEXED BY dblock_history_key"
@@ -47,8 +49,13 @@ impl Tables for Transaction<'_> {
         format!("FROM dblock_history {index} WHERE {failures} AND {which}")
     }
 
-    fn last(&mut self, searches: &[(Key, Span)], ends: Ends, limit: u32) -> Result<Vec<Entry>> {
-        let ended = ended(ends);
+    fn latest_entries(
+        &mut self,
+        searches: &[(Key, Span)],
+        ends: Ends,
+        limit: u32,
+    ) -> Result<Vec<Entry>> {
+        let ended = matches_ends(ends);
         // Without the index, each search may read the whole history.
         let keys_per_search = if self.file.is_indexed { 1 } else { 1000 };
 
@@ -58,10 +65,10 @@ impl Tables for Transaction<'_> {
             let keys = keys.as_slice();
             let earliest = spans.iter().map(|span| span.from).fold(i64::MAX, i64::min);
             let latest = spans.iter().map(|span| span.to).fold(0, i64::max);
-            let order = order_of(spans[0]);
+            let order = sort_direction(spans[0]);
             let from = match keys {
-                [_] => self.search(keys, ends, "lock_key=:key"),
-                _ => self.search(keys, ends, &SQL.of_keys(keys)),
+                [_] => self.search_clause(keys, ends, "lock_key=:key"),
+                _ => self.search_clause(keys, ends, &SQL.matches_keys(keys)),
             };
             let query = format!(
                 "SELECT * {from} AND ended_at BETWEEN {earliest} AND {latest} AND {ended} \
@@ -103,15 +110,16 @@ impl Transaction<'_> {
         } else {
             "REPLACE"
         };
-        let row = into("dblock_history", &SQL.entry_columns(entry));
+        let row = into_clause("dblock_history", &SQL.entry_columns(entry));
         self.write(&format!("INSERT OR {conflict} {row}")).map(drop)
     }
 
     pub(super) fn has_room_for_entry(&mut self) -> Result<bool> {
-        if self.file.log.has_room(SPARE) {
+        if self.file.log.has_room(SPARE_BYTES) {
             return Ok(true);
         }
-        let empty = empty_pages(&self.file.connection).map_err(|error| fault(self.path, &error))?;
+        let empty = count_empty_pages(&self.file.connection)
+            .map_err(|error| classify(self.path, &error))?;
         Ok(empty > 1)
     }
 
@@ -123,14 +131,14 @@ impl Transaction<'_> {
         if !self.file.is_indexed {
             return Ok(());
         }
-        let Some(keep) = retention.limit() else {
+        let Some(keep) = retention.max_age() else {
             return Ok(());
         };
 
         // Probe first: most releases find nothing, and `SELECT 1` compiles faster than `SELECT *`.
         let key = entry.grant.key.as_str();
         // This generated key has no character that needs escaping in SQL.
-        let commands = Entry::key_of_commands(&entry.grant.key);
+        let commands = Entry::operator_commands_key(&entry.grant.key);
         let before = SQL.ago(keep);
         let probe = format!(
             "SELECT 1 FROM dblock_history INDEXED BY dblock_history_key \
@@ -141,10 +149,10 @@ impl Transaction<'_> {
         }
 
         let mut old = Vec::new();
-        for oldest in SQL.oldest(&entry.grant.key, keep) {
-            old.extend(self.scan(&oldest, "", TRIM, |row| Ok(row.entry().ok()))?);
+        for oldest in SQL.select_oldest(&entry.grant.key, keep) {
+            old.extend(self.scan(&oldest, "", MAX_TRIMMED_ENTRIES, |row| Ok(row.entry().ok()))?);
         }
-        old.truncate(TRIM);
+        old.truncate(MAX_TRIMMED_ENTRIES);
         self.trim(old, entry, retention)
     }
 

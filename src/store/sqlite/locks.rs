@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::error::broken;
+use super::error::broken_file;
 use super::transaction::{SQL, Transaction};
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_state_slot};
-use crate::store::sql::{self, Columns, Result, and_in_slots, into};
-use crate::store::{Page, SWEEP, Swept};
+use crate::store::sql::{self, Columns, Result, and_in_slots, into_clause};
+use crate::store::{Page, SWEEP_BATCH_SIZE, Swept};
 
 /// How far the token jumps after a reboot, to skip tokens that a crash may have lost. The jump must
 /// exceed the number of grants that a host can make before the kernel flushes them to disk. Tokens
 /// must also stay below the Unix time in microseconds: 2^20 microseconds is about one second, and a
 /// reboot takes longer.
-const LOST: u64 = 1 << 20;
+const TOKEN_JUMP_AFTER_REBOOT: u64 = 1 << 20;
 
 /// A row, and the id of its boot.
-type Stored = (Row, String);
+type StoredRow = (Row, String);
 
 /// The token of the next grant.
 #[derive(Clone, Copy)]
@@ -27,7 +27,7 @@ pub(super) struct NextToken {
 }
 
 /// Returns the tables that hold the row of a grant.
-fn tables(grant: &Grant) -> &'static [&'static str] {
+fn tables_for(grant: &Grant) -> &'static [&'static str] {
     match grant.slot {
         SCHEDULE_SLOT => &["dblock_schedule", "dblock_lock"],
         _ => &["dblock_lock"],
@@ -59,7 +59,7 @@ impl Transaction<'_> {
     ) -> Result<T> {
         let mut before = BTreeMap::new();
         let mut rows = Rows::new();
-        for (row, boot_id) in self.stored(Some(key), slots)? {
+        for (row, boot_id) in self.stored_rows(Some(key), slots)? {
             let slot = row.grant.slot;
             before.insert(slot, (row.clone(), boot_id));
             rows.insert(slot, row);
@@ -71,10 +71,10 @@ impl Transaction<'_> {
             let boot_id = match before.remove(slot) {
                 Some((old, _)) if old == *row => continue,
                 // A block without an end belongs to no boot.
-                _ if row.expires_at == i64::MAX => SQL.text(""),
+                _ if row.expires_at == i64::MAX => SQL.text_literal(""),
                 // A lease keeps its boot id, whichever process changes it.
-                Some((old, boot_id)) if old.grant == row.grant => SQL.text(&boot_id),
-                _ => SQL.text(&self.file.boot_id),
+                Some((old, boot_id)) if old.grant == row.grant => SQL.text_literal(&boot_id),
+                _ => SQL.text_literal(&self.file.boot_id),
             };
             self.replace(row, boot_id)?;
             self.must_sync |= row.outlives_reboot();
@@ -92,22 +92,22 @@ impl Transaction<'_> {
         let mut columns = SQL.lock_columns(row);
         columns.push(("boot_id", boot_id_sql));
         columns.push(("granted_at", row.granted_at.to_string()));
-        for table in tables(&row.grant) {
-            self.write(&format!("REPLACE {}", into(table, &columns)))?;
+        for table in tables_for(&row.grant) {
+            self.write(&format!("REPLACE {}", into_clause(table, &columns)))?;
         }
         Ok(())
     }
 
     fn remove(&self, grant: &Grant) -> Result<()> {
-        let which = SQL.of_slot(&grant.key, grant.slot);
-        for table in tables(grant) {
+        let which = SQL.matches_slot(&grant.key, grant.slot);
+        for table in tables_for(grant) {
             self.write(&format!("DELETE FROM {table} WHERE {which}"))?;
         }
         Ok(())
     }
 
     /// Reads the rows of all keys, or of one, by key and slot.
-    fn stored(&self, key: Option<&Key>, slots: &[u16]) -> Result<Vec<Stored>> {
+    fn stored_rows(&self, key: Option<&Key>, slots: &[u16]) -> Result<Vec<StoredRow>> {
         let (which, key) = match key {
             Some(key) => ("WHERE lock_key=:key", key.as_str()),
             None => ("", ""),
@@ -136,9 +136,9 @@ impl Transaction<'_> {
     }
 
     /// Reads a row as it applies now: after a reboot, little of it remains.
-    fn read(&self, columns: &dyn Columns) -> Result<Stored> {
-        let acquired_at = columns.optional("acquired_at")?;
-        let row = columns.lock(columns.number("granted_at")?, acquired_at)?;
+    fn read(&self, columns: &dyn Columns) -> Result<StoredRow> {
+        let acquired_at = columns.optional_number("acquired_at")?;
+        let row = columns.read_lock_row(columns.number("granted_at")?, acquired_at)?;
         let boot_id = columns.text("boot_id")?;
         if boot_id == self.file.boot_id || self.is_of_this_boot(&row) {
             return Ok((row, boot_id));
@@ -165,7 +165,7 @@ impl Transaction<'_> {
         view: fn(Row, Now) -> Option<T>,
     ) -> Result<Vec<T>> {
         Ok(self
-            .stored(key, &[])?
+            .stored_rows(key, &[])?
             .into_iter()
             .filter_map(|(row, _)| view(row, self.now()))
             .collect())
@@ -178,20 +178,25 @@ impl Transaction<'_> {
             let (row, _) = self.read(columns)?;
             Ok(Some((row, self.now())))
         })?;
-        Ok(sql::page(rows, limit))
+        Ok(sql::page_from_rows(rows, limit))
     }
 
     pub(super) fn sweep(&self, keep: Duration) -> Result<Swept> {
-        let over = self.scan("SELECT * FROM dblock_lock", "", SWEEP as usize, |columns| {
-            let (row, _) = self.read(columns)?;
-            let now = self.now();
-            let is_over = matches!(row.state(now), None | Some((State::Expired, _)));
-            if is_over && !is_state_slot(row.grant.slot) {
-                Ok(Some((row, now)))
-            } else {
-                Ok(None)
-            }
-        })?;
+        let over = self.scan(
+            "SELECT * FROM dblock_lock",
+            "",
+            SWEEP_BATCH_SIZE as usize,
+            |columns| {
+                let (row, _) = self.read(columns)?;
+                let now = self.now();
+                let is_over = matches!(row.state(now), None | Some((State::Expired, _)));
+                if is_over && !is_state_slot(row.grant.slot) {
+                    Ok(Some((row, now)))
+                } else {
+                    Ok(None)
+                }
+            },
+        )?;
         for (row, _) in &over {
             self.remove(&row.grant)?;
         }
@@ -200,7 +205,7 @@ impl Transaction<'_> {
         for statement in SQL.sweep(keep) {
             counts.push(self.write(&statement)?);
         }
-        Ok(Swept::of(&counts, over.len(), over.into_iter()))
+        Ok(Swept::from_counts(&counts, over.len(), over.into_iter()))
     }
 
     /// The first token of a boot is larger than all that a crash of the host may have lost.
@@ -208,7 +213,11 @@ impl Transaction<'_> {
         let query = "SELECT token, dblock_boot.boot_id AS boot FROM dblock_counter, dblock_boot";
         let mut found = self.scan(query, "", 1, |row| {
             let is_first_of_boot = row.text("boot")? != self.file.boot_id;
-            let step = if is_first_of_boot { LOST } else { 1 };
+            let step = if is_first_of_boot {
+                TOKEN_JUMP_AFTER_REBOOT
+            } else {
+                1
+            };
             Ok(Some(NextToken {
                 token: Token(row.count("token")? + step),
                 is_first_of_boot,
@@ -216,7 +225,7 @@ impl Transaction<'_> {
         })?;
         found
             .pop()
-            .ok_or_else(|| broken(self.path, "lacks a row that dblock needs"))
+            .ok_or_else(|| broken_file(self.path, "lacks a row that dblock needs"))
     }
 
     /// Records that a token was granted.
@@ -224,7 +233,7 @@ impl Transaction<'_> {
         let token = SQL.number(next.token.0);
         self.write(&format!("UPDATE dblock_counter SET token={token}"))?;
         if next.is_first_of_boot {
-            let boot_id = SQL.text(&self.file.boot_id);
+            let boot_id = SQL.text_literal(&self.file.boot_id);
             self.write(&format!("UPDATE dblock_boot SET boot_id={boot_id}"))?;
             self.must_sync = true;
         }
@@ -319,6 +328,6 @@ mod tests {
         };
         let first = next("a");
         assert_eq!(next("a"), first + 1);
-        assert_eq!(next("b"), first + 1 + LOST);
+        assert_eq!(next("b"), first + 1 + TOKEN_JUMP_AFTER_REBOOT);
     }
 }

@@ -11,8 +11,8 @@ use rusqlite::{
     Connection, DEFAULT_NAME, FileControl, MAIN_DB, OpenFlags, Transaction, TransactionBehavior,
 };
 
-use super::error::{fault, unopened};
-use super::file::{self, Log};
+use super::error::{classify, open_error};
+use super::file::{self, WriteAheadLog};
 use super::schema;
 use crate::store::{Initialized, StoreError};
 use crate::system::errors::describe;
@@ -24,7 +24,7 @@ const LOG_ROOM: u64 = 1 << 20;
 
 /// Size of the empty pages that are added when few are left, in bytes. They have room
 /// for some 1000 history entries.
-pub(super) const SPARE: u64 = 256 << 10;
+pub(super) const SPARE_BYTES: u64 = 256 << 10;
 
 /// Empty pages are added when fewer than this many are left.
 const FEW_PAGES: i64 = 16;
@@ -39,7 +39,7 @@ const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 #[derive(Debug)]
 pub(super) struct OpenFile {
     pub(super) connection: Connection,
-    pub(super) log: Log,
+    pub(super) log: WriteAheadLog,
     /// Without symbolic links.
     pub(super) path: PathBuf,
     identity: (u64, u64),
@@ -78,12 +78,12 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
         file::create(path);
     }
 
-    let in_file = |error| fault(path, &error);
+    let in_file = |error| classify(path, &error);
     let mut connection = connect(path, timeout).map_err(in_file)?;
     let real = connection.path().map_or_else(|| path.into(), PathBuf::from);
     let identity = identify(path, &real, &connection)?;
     let is_complete = schema::is_complete(&connection).map_err(in_file)?;
-    if let Some(why) = schema::refusal(&connection, is_complete).map_err(in_file)? {
+    if let Some(why) = schema::unfit_reason(&connection, is_complete).map_err(in_file)? {
         return Err(StoreError::Schema(format!("{} {why}", path.display())));
     }
 
@@ -93,17 +93,17 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
     if writable {
         set_up(&connection).map_err(in_file)?;
         if !is_complete {
-            state = schema::complete(&mut connection).map_err(in_file)?;
+            state = schema::create_missing(&mut connection).map_err(in_file)?;
         }
     }
 
-    let log = Log::open(&real, writable)
-        .map_err(|error| unopened(&file::beside(&real, "-wal"), &error))?;
+    let log = WriteAheadLog::open(&real, writable)
+        .map_err(|error| open_error(&file::sibling_path(&real, "-wal"), &error))?;
     let mut is_indexed = schema::is_indexed(&connection).map_err(in_file)?;
     if writable {
         if !is_indexed && can_index_quickly(&real, &log) {
             // Ignore a failure: locks work without the index.
-            is_indexed = schema::index(&mut connection).is_ok();
+            is_indexed = schema::create_indexes(&mut connection).is_ok();
         }
         keep_empty_pages(&connection, &log).map_err(in_file)?;
     }
@@ -122,11 +122,11 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
 }
 
 /// Returns whether a file is small enough to index while it is opened, and the disk has room.
-fn can_index_quickly(path: &Path, log: &Log) -> bool {
+fn can_index_quickly(path: &Path, log: &WriteAheadLog) -> bool {
     let Ok(file) = fs::metadata(path) else {
         return false;
     };
-    file.len() <= QUICK_TO_INDEX && log.has_room(file.len() + 8 * SPARE)
+    file.len() <= QUICK_TO_INDEX && log.has_room(file.len() + 8 * SPARE_BYTES)
 }
 
 fn create_directory(path: &Path) -> Result<(), StoreError> {
@@ -164,10 +164,10 @@ fn connect(path: &Path, timeout: Duration) -> rusqlite::Result<Connection> {
 /// or not lock.
 fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u64), StoreError> {
     let failed = |error: io::Error| match error.kind() {
-        io::ErrorKind::NotFound => just_replaced(path),
-        _ => unopened(path, &error),
+        io::ErrorKind::NotFound => just_replaced_error(path),
+        _ => open_error(path, &error),
     };
-    if let Some(why) = file::unsafe_because(real).map_err(failed)? {
+    if let Some(why) = file::unsafe_reason(real).map_err(failed)? {
         let shown = path.display();
         return Err(StoreError::Denied(format!("the lock file {shown} {why}")));
     }
@@ -178,14 +178,14 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
     let mut moved = 0;
     connection
         .file_control(DEFAULT_NAME, FileControl::HasMoved(&mut moved))
-        .map_err(|error| fault(path, &error))?;
+        .map_err(|error| classify(path, &error))?;
     if moved != 0 {
-        return Err(just_replaced(path));
+        return Err(just_replaced_error(path));
     }
     Ok(identity)
 }
 
-fn just_replaced(path: &Path) -> StoreError {
+fn just_replaced_error(path: &Path) -> StoreError {
     StoreError::Transient(format!(
         "the lock file {} was just replaced",
         path.display()
@@ -213,8 +213,8 @@ fn set_up(connection: &Connection) -> rusqlite::Result<()> {
 /// Keeps some empty pages in the file, so that it does not have to grow while the
 /// disk is full. Pages that cannot move from the log to the file would make the log
 /// grow with each renewal.
-fn keep_empty_pages(connection: &Connection, log: &Log) -> rusqlite::Result<()> {
-    if empty_pages(connection)? >= FEW_PAGES || !log.has_room(8 * SPARE) {
+fn keep_empty_pages(connection: &Connection, log: &WriteAheadLog) -> rusqlite::Result<()> {
+    if count_empty_pages(connection)? >= FEW_PAGES || !log.has_room(8 * SPARE_BYTES) {
         return Ok(());
     }
 
@@ -222,14 +222,14 @@ fn keep_empty_pages(connection: &Connection, log: &Log) -> rusqlite::Result<()> 
     let transaction = Transaction::new_unchecked(connection, TransactionBehavior::Immediate)?;
     transaction.execute_batch(&format!(
         "DROP TABLE IF EXISTS dblock_spare; \
-         CREATE TABLE dblock_spare AS SELECT zeroblob({SPARE}) AS pages"
+         CREATE TABLE dblock_spare AS SELECT zeroblob({SPARE_BYTES}) AS pages"
     ))?;
     transaction.commit()?;
 
     connection.execute_batch("PRAGMA wal_checkpoint; DROP TABLE IF EXISTS dblock_spare")
 }
 
-pub(super) fn empty_pages(connection: &Connection) -> rusqlite::Result<i64> {
+pub(super) fn count_empty_pages(connection: &Connection) -> rusqlite::Result<i64> {
     connection.query_row("PRAGMA freelist_count", [], |row| row.get(0))
 }
 

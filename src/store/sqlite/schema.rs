@@ -140,7 +140,7 @@ pub(super) fn is_indexed(connection: &Connection) -> rusqlite::Result<bool> {
 }
 
 /// Indexes the history by key, and its failures by time.
-pub(super) fn index(connection: &mut Connection) -> rusqlite::Result<()> {
+pub(super) fn create_indexes(connection: &mut Connection) -> rusqlite::Result<()> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     transaction.execute_batch(&format!(
         "CREATE INDEX IF NOT EXISTS dblock_history_key ON dblock_history (lock_key, ended_at); \
@@ -192,14 +192,16 @@ pub(super) fn is_trimming_enabled(connection: &Connection) -> rusqlite::Result<b
 
 /// Returns whether the file has all tables and columns.
 pub(super) fn is_complete(connection: &Connection) -> rusqlite::Result<bool> {
-    Ok(missing(connection, &TABLES)?.is_empty())
+    Ok(find_missing(connection, &TABLES)?.is_empty())
 }
 
 /// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade). Only a user who may not
 /// write to the file finds columns missing.
 pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Option<Finding>> {
     let remedy = "run 'dblock init' as a user who may write to the file".to_owned();
-    if let Some(finding) = sql::incomplete(&missing(connection, &TABLES)?, remedy) {
+    if let Some(finding) =
+        sql::incomplete_schema_finding(&find_missing(connection, &TABLES)?, remedy)
+    {
         return Ok(Some(finding));
     }
     if is_indexed(connection)? {
@@ -228,7 +230,10 @@ fn version(connection: &Connection) -> rusqlite::Result<i64> {
 }
 
 /// Returns why a file cannot hold locks, if so.
-pub(super) fn refusal(connection: &Connection, complete: bool) -> rusqlite::Result<Option<String>> {
+pub(super) fn unfit_reason(
+    connection: &Connection,
+    complete: bool,
+) -> rusqlite::Result<Option<String>> {
     // One query, because another process may be creating the tables.
     let is_foreign = "SELECT max(name LIKE 'dblock%') IS 0 FROM sqlite_schema";
     if !complete && connection.query_row(is_foreign, [], |row| row.get(0))? {
@@ -247,14 +252,14 @@ pub(super) fn refusal(connection: &Connection, complete: bool) -> rusqlite::Resu
 
 /// Creates the tables and columns that a file lacks, and returns whether there were
 /// any.
-pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initialized> {
+pub(super) fn create_missing(connection: &mut Connection) -> rusqlite::Result<Initialized> {
     // Another process may be creating them too. The write lock serialises the two.
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     // Only a query makes SQLite notice that its copy of the schema is out of date.
     transaction.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))?;
 
     let is_new = !transaction.table_exists(None, "dblock_lock")?;
-    let mut steps: Vec<_> = missing(&transaction, &TABLES)?
+    let mut steps: Vec<_> = find_missing(&transaction, &TABLES)?
         .into_iter()
         .map(|addition| addition.statement)
         .collect();
@@ -279,7 +284,7 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
 
 /// Returns the missing parts of these tables. It consults the
 /// schema in SQLite's memory: to compile a query would take longer than opening the file.
-fn missing(connection: &Connection, tables: &[Definition]) -> rusqlite::Result<Vec<Addition>> {
+fn find_missing(connection: &Connection, tables: &[Definition]) -> rusqlite::Result<Vec<Addition>> {
     let mut steps = Vec::new();
     for table in tables {
         let name = table.name;
@@ -318,15 +323,15 @@ mod tests {
         let open = || Connection::open(folder.path().join("locks.db")).expect("a file");
         let mut late = open();
         assert_eq!(is_complete(&late), Ok(false));
-        assert_eq!(complete(&mut open()), Ok(Initialized::Created));
-        assert_eq!(complete(&mut late), Ok(Initialized::Unchanged));
+        assert_eq!(create_missing(&mut open()), Ok(Initialized::Created));
+        assert_eq!(create_missing(&mut late), Ok(Initialized::Unchanged));
     }
 
     #[test]
     fn upgrades_file_of_an_earlier_version() {
         let mut file = Connection::open_in_memory().expect("a database");
-        assert_eq!(complete(&mut file), Ok(Initialized::Created));
-        assert_eq!(complete(&mut file), Ok(Initialized::Unchanged));
+        assert_eq!(create_missing(&mut file), Ok(Initialized::Created));
+        assert_eq!(create_missing(&mut file), Ok(Initialized::Unchanged));
         file.execute_batch(
             "DROP TABLE dblock_skip; INSERT INTO dblock_waiter VALUES (1, 2, 3, 4, 5, 6, 7, 8, 9)",
         )
@@ -336,13 +341,13 @@ mod tests {
             columns: columns.leak(),
             ..WAITER
         };
-        let steps = missing(&file, &[later, SKIP]).expect("columns");
+        let steps = find_missing(&file, &[later, SKIP]).expect("columns");
         assert_eq!(steps.len(), 2, "{steps:?}");
         for step in steps {
             file.execute_batch(&step.statement).expect("an upgrade");
         }
         let rows = "SELECT * FROM dblock_waiter WHERE later = 'none'";
         assert!(file.prepare(rows).and_then(|mut rows| rows.exists([])) == Ok(true));
-        assert_eq!(complete(&mut file), Ok(Initialized::Unchanged));
+        assert_eq!(create_missing(&mut file), Ok(Initialized::Unchanged));
     }
 }

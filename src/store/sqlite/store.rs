@@ -8,9 +8,9 @@ use std::time::Duration;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use rusqlite::TransactionBehavior::{self, Deferred, Immediate};
 
-use super::error::{disk_full, fault};
+use super::error::{classify, disk_full};
 use super::log_watch::{LogWatch, WaitCanceller};
-use super::open::{OpenFile, SPARE, open};
+use super::open::{OpenFile, SPARE_BYTES, open};
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
 use crate::lock::rules::Rows;
@@ -98,7 +98,7 @@ impl SqliteStore {
     }
 
     /// Runs `work` under the write lock, or returns `nothing` if there is no file.
-    fn locked<T>(
+    fn write_if_exists<T>(
         &mut self,
         nothing: T,
         work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
@@ -125,7 +125,7 @@ impl SqliteStore {
     /// Returns the row of a grant if its file was removed or replaced, so that the
     /// holder can write it to the file that others use now. If the directory is gone
     /// as well, the file was not removed by mistake.
-    fn rescue(&self, grant: &Grant) -> Option<Row> {
+    fn row_from_replaced_file(&self, grant: &Grant) -> Option<Row> {
         let own = self.own.as_ref().filter(|row| row.grant == *grant)?;
         let named = Path::new(".").join(&self.path);
         if self.is_replaced() && named.parent()?.is_dir() {
@@ -137,7 +137,7 @@ impl SqliteStore {
 
     /// Updates the waiter's row, unless it did so recently, because each write wakes
     /// all waiters.
-    fn show(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
+    fn update_waiter(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
         if let Some(shown_at) = self.shown_at
             && clock::now() - shown_at < WAITER_FORGOTTEN / 9
         {
@@ -145,12 +145,12 @@ impl SqliteStore {
         }
 
         let all = self.transact(Immediate, |tx| {
-            let boot_id = ("boot_id", SQL.text(&tx.file.boot_id));
-            tx.write(&SQL.show_waiter(waiter, Some(boot_id)))?;
+            let boot_id = ("boot_id", SQL.text_literal(&tx.file.boot_id));
+            tx.write(&SQL.upsert_waiter(waiter, Some(boot_id)))?;
             tx.waiters(Some(&waiter.key))
         })?;
         self.shown_at = Some(clock::now());
-        Ok(Some(Place::of(waiter, &all)))
+        Ok(Some(Place::in_queue(waiter, &all)))
     }
 }
 
@@ -183,9 +183,9 @@ impl Locks for SqliteStore {
 
             // Do not start a job that could not renew its lease on a full disk.
             if tx.file.log.reserve().is_err() {
-                return Err(fault(tx.path, &disk_full()));
+                return Err(classify(tx.path, &disk_full()));
             }
-            tx.file.log.mark(token.0);
+            tx.file.log.mark_grant_alive(token.0);
             Ok((answer, Some(Row::granted(request, token, tx.now()))))
         })?;
 
@@ -196,7 +196,7 @@ impl Locks for SqliteStore {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        if let Some(row) = self.rescue(grant) {
+        if let Some(row) = self.row_from_replaced_file(grant) {
             // Restore the row, unless somebody has been granted the slot in the new file.
             self.transact(Immediate, |tx| {
                 tx.change(&grant.key, |rows| {
@@ -205,8 +205,8 @@ impl Locks for SqliteStore {
             })?;
         }
 
-        self.locked(Renewed::Lost(Vec::new()), |tx| {
-            tx.file.log.mark(grant.token.0);
+        self.write_if_exists(Renewed::Lost(Vec::new()), |tx| {
+            tx.file.log.mark_grant_alive(grant.token.0);
             let now = Now {
                 clock: tx.clock,
                 day: 0,
@@ -225,7 +225,7 @@ impl Locks for SqliteStore {
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let writes_history = self.limits.history;
         let retention = self.retention;
-        let (released, is_full) = self.locked((Released::NotHeld, false), |tx| {
+        let (released, is_full) = self.write_if_exists((Released::NotHeld, false), |tx| {
             let mut is_full = false;
             if writes_history && let Some(entry) = entry {
                 // A full disk must not prevent the release.
@@ -233,7 +233,7 @@ impl Locks for SqliteStore {
                     tx.record_release(entry, retention)?;
                 } else {
                     // If the disk has space, the cause is the user's own `ulimit -f`.
-                    is_full = tx.file.log.free_space() < SPARE;
+                    is_full = tx.file.log.free_space() < SPARE_BYTES;
                 }
             }
 
@@ -249,18 +249,18 @@ impl Locks for SqliteStore {
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
         let rule = |rows: &mut _, now| rules::revoke(rows, grant, revocation, now);
-        self.locked(false, |tx| tx.apply(&grant.key, rule))
+        self.write_if_exists(false, |tx| tx.apply(&grant.key, rule))
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
-        self.locked((), |tx| {
+        self.write_if_exists((), |tx| {
             tx.write(&SQL.forget_waiters(owners))?;
             tx.change(key, |rows| rules::forget(rows, owners))
         })
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        self.locked(Vec::new(), |tx| tx.rows(key, Row::holder))
+        self.write_if_exists(Vec::new(), |tx| tx.rows(key, Row::holder))
     }
 
     fn peek(&mut self, key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
@@ -277,17 +277,17 @@ impl Locks for SqliteStore {
         self.read(|tx| tx.page(after, limit))
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
         self.transact(Immediate, |tx| {
             let token = tx.take_token(tx.next_token()?)?;
             tx.apply(key, |rows, now| {
-                rules::block(rows, key, length, claimant, token, now);
+                rules::block(rows, key, duration, claimant, token, now);
             })
         })
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.locked(false, |tx| tx.apply(key, rules::unblock))
+        self.write_if_exists(false, |tx| tx.apply(key, rules::unblock))
     }
 }
 
@@ -297,12 +297,12 @@ impl Waiters for SqliteStore {
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        let place = self.show(waiter)?;
+        let place = self.update_waiter(waiter)?;
         if let Some(watch) = &self.watch {
             watch.wait(limit.min(WAITER_FORGOTTEN / 3));
         } else if let (Some(Ok(open)), Some(cancelled)) = (&self.open, &self.cancelled) {
             // A new watch has missed earlier writes, so the caller checks the key first.
-            self.watch = LogWatch::new(&file::beside(&open.path, "-wal"), cancelled.clone());
+            self.watch = LogWatch::new(&file::sibling_path(&open.path, "-wal"), cancelled.clone());
         }
 
         let turn = if self.watch.is_some() {
@@ -314,14 +314,14 @@ impl Waiters for SqliteStore {
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.locked(Vec::new(), |tx| tx.waiters(key))
+        self.write_if_exists(Vec::new(), |tx| tx.waiters(key))
     }
 }
 
 impl Records for SqliteStore {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
         self.read(|tx| tx.rows(key, |row, now| Some((row, now))))
-            .map(Declarations::among)
+            .map(Declarations::from_rows)
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
@@ -341,7 +341,9 @@ impl Records for SqliteStore {
                 Ok(vec![tx.change_slots(key, slots, |rows| rule(rows, now))?])
             }),
             // If the file has been removed under the job, the end of the run does not create it.
-            Amendment::EndOfRun => self.locked(Vec::new(), |tx| Ok(vec![tx.apply(key, &rule)?])),
+            Amendment::EndOfRun => {
+                self.write_if_exists(Vec::new(), |tx| Ok(vec![tx.apply(key, &rule)?]))
+            }
         }
     }
 
@@ -362,7 +364,7 @@ impl Records for SqliteStore {
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.locked(false, |tx| tx.change(key, records::retire))
+        self.write_if_exists(false, |tx| tx.change(key, records::retire))
     }
 }
 
@@ -371,7 +373,7 @@ impl History for SqliteStore {
         if !self.limits.history {
             return Ok(());
         }
-        self.locked((), |tx| tx.record(entry))
+        self.write_if_exists((), |tx| tx.record(entry))
     }
 
     fn has_found_history_full(&mut self) -> bool {
@@ -392,7 +394,7 @@ impl History for SqliteStore {
         ends: Ends,
         limit: u32,
     ) -> Result<Vec<Entry>> {
-        self.read(|tx| tx.last(searches, ends, limit))
+        self.read(|tx| tx.latest_entries(searches, ends, limit))
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
@@ -400,9 +402,9 @@ impl History for SqliteStore {
     }
 
     fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
-        self.locked((), |tx| {
+        self.write_if_exists((), |tx| {
             // The last empty pages of a full disk are for leases.
-            if tx.file.log.has_room(SPARE) {
+            if tx.file.log.has_room(SPARE_BYTES) {
                 tx.write(&SQL.keep_output(grant, text))?;
             }
             Ok(())
@@ -414,7 +416,7 @@ impl History for SqliteStore {
     }
 
     fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
-        self.locked((), |tx| {
+        self.write_if_exists((), |tx| {
             tx.write(&SQL.keep_context(grant, context)).map(drop)
         })
     }
@@ -438,8 +440,8 @@ impl History for SqliteStore {
         }
 
         let retention = self.retention;
-        self.locked((), |tx| {
-            if let Some(keep) = retention.limit()
+        self.write_if_exists((), |tx| {
+            if let Some(keep) = retention.max_age()
                 && tx.may_trim(retention)
             {
                 tx.write(&SQL.trim_skips(Some(&skip.key), keep))?;
@@ -456,7 +458,7 @@ impl History for SqliteStore {
 impl Admin for SqliteStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let writes_history = self.limits.history;
-        self.locked(Swept::default(), |tx| {
+        self.write_if_exists(Swept::default(), |tx| {
             let swept = tx.sweep(keep)?;
             if writes_history {
                 for row in &swept.expired {
@@ -474,7 +476,7 @@ impl Admin for SqliteStore {
         // the index, and `pending_upgrade` reports that it is missing.
         if !open.is_indexed
             && !self.holders(None)?.iter().any(Holder::is_running)
-            && schema::index(&mut open.connection).is_ok()
+            && schema::create_indexes(&mut open.connection).is_ok()
         {
             open.is_indexed = true;
             state = Initialized::Upgraded;
@@ -487,7 +489,7 @@ impl Admin for SqliteStore {
     fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
         let path = self.path.clone();
         self.read(|tx| {
-            schema::pending_upgrade(&tx.file.connection).map_err(|error| fault(&path, &error))
+            schema::pending_upgrade(&tx.file.connection).map_err(|error| classify(&path, &error))
         })
     }
 
@@ -513,7 +515,7 @@ impl Admin for SqliteStore {
 
         match Admin::pending_upgrade(self)? {
             Some(pending) => Ok(vec![pending]),
-            None => self.read(|tx| Ok(Vec::from_iter(tx.growth()))),
+            None => self.read(|tx| Ok(Vec::from_iter(tx.growth_finding()))),
         }
     }
 

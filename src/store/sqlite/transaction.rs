@@ -6,7 +6,7 @@ use std::path::Path;
 use rusqlite::types::ValueRef;
 use rusqlite::{Statement, TransactionBehavior};
 
-use super::error::{broken, fault, unavailable};
+use super::error::{broken_file, classify, unavailable};
 use super::open::OpenFile;
 use crate::lock::{Now, to_millis};
 use crate::store::StoreError;
@@ -52,7 +52,7 @@ impl<'a> Transaction<'a> {
         behavior: TransactionBehavior,
         work: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
-        let failed = |error| fault(path, &error);
+        let failed = |error| classify(path, &error);
         let inner = rusqlite::Transaction::new_unchecked(&file.connection, behavior);
         let began = clock::now();
         let since_boot = to_millis(began.since_boot()).cast_signed();
@@ -103,7 +103,7 @@ impl<'a> Transaction<'a> {
 
     /// Executes a statement, and returns the number of rows that it changed.
     pub(super) fn write(&self, sql: &str) -> Result<u64> {
-        let failed = |error| fault(self.path, &error);
+        let failed = |error| classify(self.path, &error);
         let mut statement = self.inner.prepare(sql).map_err(failed)?;
         self.bind(&mut statement, "").map_err(failed)?;
         Ok(statement.raw_execute().map_err(failed)? as u64)
@@ -119,7 +119,7 @@ impl<'a> Transaction<'a> {
         mut read: impl FnMut(&dyn Columns) -> Result<Option<T>>,
     ) -> Result<Vec<T>> {
         let path = self.path;
-        let failed = |error| fault(path, &error);
+        let failed = |error| classify(path, &error);
         let mut statement = self.inner.prepare_cached(sql).map_err(failed)?;
         self.bind(&mut statement, key).map_err(failed)?;
 
@@ -157,6 +157,6 @@ impl Columns for NamedRow<'_> {
     }
 
     fn invalid(&self, _: &str) -> StoreError {
-        broken(self.path, "has an invalid row")
+        broken_file(self.path, "has an invalid row")
     }
 }

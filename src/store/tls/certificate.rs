@@ -320,7 +320,7 @@ fn common_name<'a>(name: &'a X509Name<'_>) -> Option<&'a str> {
 
 /// Returns whether a name in a certificate is for a host. A `*` stands for the first label, and a
 /// final dot does not count.
-pub(super) fn is_for(name: &str, host: &ServerName<'_>) -> bool {
+pub(super) fn matches_host(name: &str, host: &ServerName<'_>) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
     match (name.strip_prefix("*."), host) {
         (Some(domain), ServerName::DnsName(host)) if domain.contains('.') => {
@@ -333,7 +333,7 @@ pub(super) fn is_for(name: &str, host: &ServerName<'_>) -> bool {
 
 /// Returns whether a client more lenient than dblock might accept `name` for `host`, such as
 /// `*.test` for `a.test`.
-pub(super) fn resembles(name: &str, host: &ServerName<'_>) -> bool {
+pub(super) fn loosely_matches_host(name: &str, host: &ServerName<'_>) -> bool {
     let name = name.trim_end_matches('.').to_ascii_lowercase();
     let host = host.to_str().to_ascii_lowercase();
     match name.strip_prefix("*.") {
@@ -360,7 +360,7 @@ mod tests {
             ("db\0.a.test", "db", false),
         ] {
             let server = ServerName::try_from(host).expect("a name");
-            assert_eq!(is_for(name, &server), expected, "{name}, {host}");
+            assert_eq!(matches_host(name, &server), expected, "{name}, {host}");
         }
     }
 }

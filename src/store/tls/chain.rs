@@ -79,9 +79,9 @@ impl<'a> ChainSearch<'a> {
 
             let verdict = match last.check_signature(issuer) {
                 Ok(()) => self.extend([&chain[..], &[issuer]].concat()),
-                Err(X509Error::SignatureUnsupportedAlgorithm) if !is_trusted => {
-                    Some(Err(refusal(&chain, &last.unsupported_signature(issuer))))
-                }
+                Err(X509Error::SignatureUnsupportedAlgorithm) if !is_trusted => Some(Err(
+                    defect_error(&chain, &last.unsupported_signature(issuer)),
+                )),
                 Err(_) => None,
             };
             match verdict {
@@ -109,10 +109,10 @@ impl<'a> ChainSearch<'a> {
             };
             let issuer = chain.get(place + 1).copied();
             if let Some(defect) = self.defect(certificate, role, issuer) {
-                return Err(refusal(&chain[..=place], &defect));
+                return Err(defect_error(&chain[..=place], &defect));
             }
         }
-        self.ask_rustls(chain)
+        self.check_with_rustls(chain)
     }
 
     /// Returns what is wrong with one link of a chain: its dates, its role, or its revocation.
@@ -129,22 +129,22 @@ impl<'a> ChainSearch<'a> {
             return Some(defect.to_owned());
         }
         let lists = self.lists?;
-        revocation::defect(lists, certificate, issuer, self.now)
+        revocation::revocation_defect(lists, certificate, issuer, self.now)
     }
 
     /// Verifies the chain up to the first trusted certificate, and up to each one with name
     /// constraints.
-    fn ask_rustls(&self, chain: &[&Certificate<'_>]) -> Result<(), Error> {
+    fn check_with_rustls(&self, chain: &[&Certificate<'_>]) -> Result<(), Error> {
         let server = chain[0];
         let first_trusted = chain.iter().position(|link| self.is_trusted(link));
         for (place, top) in chain.iter().enumerate().skip(1) {
             let has_constraints = top.has_name_constraints();
-            let obstacle = beyond_rustls(&chain[..=place]);
+            let obstacle = rustls_limitation(&chain[..=place]);
             if has_constraints && let Some(obstacle) = obstacle {
                 // Only rustls checks name constraints.
                 let defect =
                     format!("has nameConstraints, which dblock cannot check for {obstacle}");
-                return Err(refusal(&chain[..=place], &defect));
+                return Err(defect_error(&chain[..=place], &defect));
             }
             if obstacle.is_none() && (has_constraints || first_trusted == Some(place)) {
                 self.verify_with_rustls(server, &chain[1..place], top)?;
@@ -174,7 +174,7 @@ impl<'a> ChainSearch<'a> {
             // The library does not export the type of this reason.
             Err(error) if format!("{error:?}").contains("NameConstraint") => {
                 let defect = "may only issue certificates for other names (nameConstraints)";
-                Err(refusal(&[server, top], defect))
+                Err(defect_error(&[server, top], defect))
             }
             other => other,
         }
@@ -182,7 +182,7 @@ impl<'a> ChainSearch<'a> {
 }
 
 /// Returns what keeps rustls from reading a chain, if anything does.
-fn beyond_rustls(chain: &[&Certificate<'_>]) -> Option<&'static str> {
+fn rustls_limitation(chain: &[&Certificate<'_>]) -> Option<&'static str> {
     let server = chain[0];
     let below_top = &chain[..chain.len() - 1];
     if server.is_version_1() {
@@ -206,7 +206,7 @@ fn names_are_spelled_alike(chain: &[&Certificate<'_>]) -> bool {
 }
 
 /// Returns the error for a defect of the last certificate of a chain.
-fn refusal(chain: &[&Certificate<'_>], defect: &str) -> Error {
+fn defect_error(chain: &[&Certificate<'_>], defect: &str) -> Error {
     let server = chain[0].name();
     rejection(match chain {
         [_, .., last] => format!("{server} depends on {}, which {defect}", last.name()),

@@ -12,7 +12,7 @@ use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
 use super::certificate::Certificate;
 use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
-use crate::system::files::{self, as_text, expand_home};
+use crate::system::files::{self, expand_home, normalize_text};
 
 const INVALID: &str = "a certificate in the file is damaged or cut off; copy the whole file again";
 
@@ -27,12 +27,12 @@ impl KeyFile {
     /// Reads the file in a field, if there is one.
     pub(crate) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
         fields
-            .filled(field)
-            .map(|path| Self::named(path).map_err(|why| fields.wrong(field, &why)))
+            .non_empty(field)
+            .map(|path| Self::from_path(path).map_err(|why| fields.invalid_value(field, &why)))
             .transpose()
     }
 
-    fn named(path: &str) -> Result<Self, String> {
+    fn from_path(path: &str) -> Result<Self, String> {
         Self::read(expand_home(path.as_ref()))
             .map_err(|error| format!("cannot read {path}: {}", describe(&error)))
     }
@@ -40,7 +40,7 @@ impl KeyFile {
     fn read(path: PathBuf) -> io::Result<Self> {
         let mut text = files::read(&path)?;
         // `cat` joins files with their byte order marks, and adds no missing newline.
-        let pem = String::from_utf8_lossy(&as_text(&text))
+        let pem = String::from_utf8_lossy(&normalize_text(&text))
             .replace('\u{feff}', "")
             .replace("----------BEGIN", "-----\n-----BEGIN");
         if pem.contains("-----BEGIN") {
@@ -88,12 +88,12 @@ impl TlsFiles {
             if let (Some(lists), Some(file)) = (&mut files.lists, &authority) {
                 lists.extend(lists_in(file).unwrap_or_default());
             }
-            files.authorities = authorities(fields, authority)?;
+            files.authorities = load_authorities(fields, authority)?;
         }
 
         if files.lists.is_some() && files.authorities.is_empty() {
             let why = "a revocation list needs its authority's certificate in ssl-ca";
-            return Err(fields.wrong(Field::SslMode, &why));
+            return Err(fields.invalid_value(Field::SslMode, &why));
         }
         Ok(files)
     }
@@ -104,7 +104,7 @@ impl TlsFiles {
             fields.get(Field::SslCa),
             fields.get(Field::SslCert),
             fields.get(Field::SslKey),
-            fields.filled(Extra::SslCrl),
+            fields.non_empty(Extra::SslCrl),
         ];
         named
             .into_iter()
@@ -125,10 +125,10 @@ impl TlsFiles {
             return Ok(None);
         };
 
-        let chain = certificates(&chain_file.text).map_err(|why| (Field::SslCert, why))?;
+        let chain = parse_certificates(&chain_file.text).map_err(|why| (Field::SslCert, why))?;
         let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID))?;
 
-        let key_der = private_key(&key_file.text).map_err(|why| (Field::SslKey, why))?;
+        let key_der = parse_private_key(&key_file.text).map_err(|why| (Field::SslKey, why))?;
         let Ok(key) = provider.key_provider.load_private_key(key_der) else {
             let why = "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519";
             return Err((Field::SslKey, why));
@@ -143,23 +143,24 @@ impl TlsFiles {
     }
 }
 
-fn authorities(
+fn load_authorities(
     fields: &Fields,
     file: Option<KeyFile>,
 ) -> Result<Vec<CertificateDer<'static>>, UrlError> {
     let mut all = match file {
-        Some(file) => certificates(&file.text).map_err(|why| fields.wrong(Field::SslCa, &why))?,
+        Some(file) => parse_certificates(&file.text)
+            .map_err(|why| fields.invalid_value(Field::SslCa, &why))?,
         None => Vec::new(),
     };
 
-    if let Some(directory) = fields.filled(Extra::SslCapath) {
+    if let Some(directory) = fields.non_empty(Extra::SslCapath) {
         for file in hashed_files(directory, "") {
-            all.extend(certificates(&file.text).unwrap_or_default());
+            all.extend(parse_certificates(&file.text).unwrap_or_default());
         }
         if all.is_empty() {
             let why =
                 format!("{directory} has no certificates with names created by 'openssl rehash'");
-            return Err(fields.wrong(Extra::SslCapath, &why));
+            return Err(fields.invalid_value(Extra::SslCapath, &why));
         }
     }
     Ok(all)
@@ -168,12 +169,13 @@ fn authorities(
 /// Returns the lists in `ssl-crl` and `ssl-crlpath`, or `None` if neither is set.
 fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
     let mut all = None;
-    if let Some(path) = fields.filled(Extra::SslCrl) {
-        let file = KeyFile::named(path).map_err(|why| fields.wrong(Extra::SslCrl, &why))?;
-        let lists = lists_in(&file).map_err(|why| fields.wrong(Extra::SslCrl, &why))?;
+    if let Some(path) = fields.non_empty(Extra::SslCrl) {
+        let file =
+            KeyFile::from_path(path).map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
+        let lists = lists_in(&file).map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
         all = Some(lists);
     }
-    if let Some(directory) = fields.filled(Extra::SslCrlpath) {
+    if let Some(directory) = fields.non_empty(Extra::SslCrlpath) {
         let lists = all.get_or_insert_default();
         for file in hashed_files(directory, "r") {
             lists.extend(lists_in(&file).unwrap_or_default());
@@ -183,7 +185,7 @@ fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
 }
 
 fn lists_in(file: &KeyFile) -> Result<Vec<Vec<u8>>, &'static str> {
-    let all = objects::<CertificateRevocationListDer<'_>>(&file.text)?;
+    let all = parse_pem_or_der::<CertificateRevocationListDer<'_>>(&file.text)?;
     let are_intact = all
         .iter()
         .all(|der| CertificateRevocationList::from_der(der).is_ok());
@@ -225,17 +227,17 @@ fn has_hashed_name(path: &Path, kind: &str) -> bool {
     is_hash && has_number
 }
 
-fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
-    let all: Vec<CertificateDer<'_>> = objects(file)?;
+fn parse_certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
+    let all: Vec<CertificateDer<'_>> = parse_pem_or_der(file)?;
     let are_intact = all.iter().all(|der| Certificate::new(der).is_some());
     if are_intact { Ok(all) } else { Err(INVALID) }
 }
 
 /// Reads objects in PEM format, or a single one in DER.
-fn objects<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, &'static str> {
+fn parse_pem_or_der<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, &'static str> {
     let from_pem = T::pem_slice_iter(file)
         .collect::<Result<Vec<_>, _>>()
-        .map_err(|error| reason(&error))?;
+        .map_err(|error| describe_pem_error(&error))?;
     if !from_pem.is_empty() {
         return Ok(from_pem);
     }
@@ -243,17 +245,18 @@ fn objects<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, &'static
     match file {
         // A SEQUENCE of more than 127 bytes, which no text begins with.
         [0x30, 0x81..=0x83, ..] => Ok(vec![file.to_vec().into()]),
-        _ => Err(reason(&pem::Error::NoItemsFound)),
+        _ => Err(describe_pem_error(&pem::Error::NoItemsFound)),
     }
 }
 
 /// Reads a key in PEM or DER format.
-fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
-    PrivateKeyDer::from_pem_slice(file)
-        .or_else(|error| PrivateKeyDer::try_from(file.to_vec()).map_err(|_| reason(&error)))
+fn parse_private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
+    PrivateKeyDer::from_pem_slice(file).or_else(|error| {
+        PrivateKeyDer::try_from(file.to_vec()).map_err(|_| describe_pem_error(&error))
+    })
 }
 
-fn reason(error: &pem::Error) -> &'static str {
+fn describe_pem_error(error: &pem::Error) -> &'static str {
     match error {
         pem::Error::NoItemsFound => {
             "the file does not contain it in DER or PEM format, unencrypted"
@@ -272,11 +275,11 @@ mod tests {
     #[test]
     fn der_gives_the_same_as_pem() {
         let made = rcgen::generate_simple_self_signed(["db".to_owned()]).expect("a certificate");
-        let from_pem = certificates(made.cert.pem().as_bytes()).expect("PEM");
-        assert_eq!(certificates(made.cert.der()), Ok(from_pem));
+        let from_pem = parse_certificates(made.cert.pem().as_bytes()).expect("PEM");
+        assert_eq!(parse_certificates(made.cert.der()), Ok(from_pem));
         let key = made.signing_key;
-        let from_pem = private_key(key.serialize_pem().as_bytes()).expect("PEM");
-        assert_eq!(private_key(&key.serialize_der()), Ok(from_pem));
-        assert!(certificates(b"0 is no certificate").is_err());
+        let from_pem = parse_private_key(key.serialize_pem().as_bytes()).expect("PEM");
+        assert_eq!(parse_private_key(&key.serialize_der()), Ok(from_pem));
+        assert!(parse_certificates(b"0 is no certificate").is_err());
     }
 }

@@ -21,7 +21,7 @@ pub(crate) enum TlsMode {
 
 impl TlsMode {
     /// Case does not matter, and `-` and `_` are the same, as in option files.
-    pub(crate) fn named(name: &str) -> Result<Self, &'static str> {
+    pub(crate) fn from_name(name: &str) -> Result<Self, &'static str> {
         match name.to_ascii_lowercase().replace('_', "-").as_str() {
             "disabled" => Ok(Self::Disabled),
             "preferred" => Ok(Self::Preferred),

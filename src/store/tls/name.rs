@@ -7,7 +7,7 @@ use crate::store::quotation::quote;
 
 /// Compares names as OpenSSL does: string types, ASCII case and surplus spaces do not count.
 pub(super) fn are_equal(one: &X509Name<'_>, other: &X509Name<'_>) -> bool {
-    if shape(one) != shape(other) {
+    if attribute_counts(one) != attribute_counts(other) {
         return false;
     }
     one.iter_attributes()
@@ -16,19 +16,19 @@ pub(super) fn are_equal(one: &X509Name<'_>, other: &X509Name<'_>) -> bool {
 }
 
 /// Returns the number of attributes in each part of a name: `[1, 2]` for `O=a, OU=b + CN=c`.
-fn shape(name: &X509Name<'_>) -> Vec<usize> {
+fn attribute_counts(name: &X509Name<'_>) -> Vec<usize> {
     name.iter().map(|part| part.iter().count()).collect()
 }
 
 fn is_same_attribute(one: &AttributeTypeAndValue<'_>, other: &AttributeTypeAndValue<'_>) -> bool {
-    let is_same_value = match (folded(one), folded(other)) {
+    let is_same_value = match (normalized_text(one), normalized_text(other)) {
         (Some(one), Some(other)) => one == other,
         _ => one.attr_value() == other.attr_value(),
     };
     one.attr_type() == other.attr_type() && is_same_value
 }
 
-fn folded(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+fn normalized_text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     let text = text_of(attribute)?.to_ascii_lowercase();
     Some(Vec::from_iter(text.split_ascii_whitespace()).join(" "))
 }

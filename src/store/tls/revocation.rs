@@ -14,7 +14,7 @@ use super::name::describe;
 /// Returns why the lists, in DER format, do not rule out that a certificate is revoked. As in
 /// OpenSSL, each issuer needs a current list. The last certificate of a chain has no `issuer` whose
 /// key could verify a list.
-pub(super) fn defect(
+pub(super) fn revocation_defect(
     lists: &[Vec<u8>],
     certificate: &Certificate<'_>,
     issuer: Option<&Certificate<'_>>,

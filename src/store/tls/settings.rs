@@ -34,11 +34,11 @@ pub(crate) struct Tls {
     follows_libpq: bool,
     fingerprints: Vec<String>,
     fields: Arc<Fields>,
-    current: Arc<Mutex<Loaded>>,
+    current: Arc<Mutex<LoadedConfig>>,
 }
 
 /// The files as they were last read, and the configuration made of them, once it is needed.
-struct Loaded {
+struct LoadedConfig {
     files: Arc<TlsFiles>,
     config: Option<Arc<ClientConfig>>,
 }
@@ -47,12 +47,13 @@ impl Tls {
     /// Reads the TLS fields. The default is TLS if the server offers it, or with an
     /// authority, a check of the server's identity.
     pub(crate) fn new(fields: &Fields) -> Result<Self, UrlError> {
-        let has_file = fields.filled(Field::SslCa).is_some();
-        let has_authority = has_file || fields.filled(Extra::SslCapath).is_some();
+        let has_file = fields.non_empty(Field::SslCa).is_some();
+        let has_authority = has_file || fields.non_empty(Extra::SslCapath).is_some();
         let fingerprints = fingerprints(fields)?;
 
         let mode = match fields.get(Field::SslMode) {
-            Some(name) => TlsMode::named(name).map_err(|why| fields.wrong(Field::SslMode, &why))?,
+            Some(name) => TlsMode::from_name(name)
+                .map_err(|why| fields.invalid_value(Field::SslMode, &why))?,
             None if has_file => TlsMode::VerifyIdentity,
             // As in MySQL's clients.
             None if has_authority => TlsMode::VerifyCa,
@@ -60,7 +61,7 @@ impl Tls {
         };
         if mode == TlsMode::VerifyCa && !has_authority {
             let why = "verify-ca needs the authority's certificate in ssl-ca";
-            return Err(fields.wrong(Field::SslMode, &why));
+            return Err(fields.invalid_value(Field::SslMode, &why));
         }
         let (mode, allows_trial) = match mode {
             TlsMode::Preferred if !fingerprints.is_empty() => (TlsMode::Required, false),
@@ -75,14 +76,14 @@ impl Tls {
             follows_libpq: false,
             fingerprints,
             fields: Arc::new(fields.clone()),
-            current: Arc::new(Mutex::new(Loaded {
+            current: Arc::new(Mutex::new(LoadedConfig {
                 files: Arc::clone(&files),
                 config: None,
             })),
         };
 
         // Report invalid settings before the first connection.
-        tls.build(mode, files)?;
+        tls.build_config(mode, files)?;
         Ok(tls)
     }
 
@@ -95,7 +96,7 @@ impl Tls {
 
     /// Returns whether there is a client certificate.
     pub(crate) fn has_identity(&self) -> bool {
-        self.current().files.has_identity()
+        self.lock_loaded().files.has_identity()
     }
 
     pub(crate) fn is_required(&self) -> bool {
@@ -114,10 +115,17 @@ impl Tls {
 
     /// Returns the client's side of a connection. With `on_trial`, it accepts any self-signed
     /// certificate, which the caller has to verify, and no other connection resumes its session.
-    pub(crate) fn client(&self, host: &str, on_trial: bool) -> io::Result<ClientConnection> {
+    pub(crate) fn client_connection(
+        &self,
+        host: &str,
+        on_trial: bool,
+    ) -> io::Result<ClientConnection> {
         let mut config = self.config();
         if on_trial {
-            config = self.build(TlsMode::VerifyPassword, Arc::clone(&self.current().files));
+            config = self.build_config(
+                TlsMode::VerifyPassword,
+                Arc::clone(&self.lock_loaded().files),
+            );
         }
         let config = config.map_err(io::Error::other)?;
 
@@ -127,7 +135,7 @@ impl Tls {
         ClientConnection::new(config, name).map_err(io::Error::other)
     }
 
-    fn current(&self) -> MutexGuard<'_, Loaded> {
+    fn lock_loaded(&self) -> MutexGuard<'_, LoadedConfig> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -139,7 +147,7 @@ impl Tls {
             mode => mode,
         };
 
-        let mut current = self.current();
+        let mut current = self.lock_loaded();
         if current.config.is_some()
             && let Some(reloaded) = self.reload(mode, &current.files)
         {
@@ -148,14 +156,14 @@ impl Tls {
 
         let config = match current.config.take() {
             Some(config) => config,
-            None => self.build(mode, Arc::clone(&current.files))?,
+            None => self.build_config(mode, Arc::clone(&current.files))?,
         };
         Ok(Arc::clone(current.config.insert(config)))
     }
 
     /// Returns the files and a new configuration if they differ from the `old` ones. Files that
     /// cannot be used are ignored, because somebody may still be writing them.
-    fn reload(&self, mode: TlsMode, old: &TlsFiles) -> Option<Loaded> {
+    fn reload(&self, mode: TlsMode, old: &TlsFiles) -> Option<LoadedConfig> {
         if !TlsFiles::can_be_read_again(&self.fields) {
             return None;
         }
@@ -165,14 +173,18 @@ impl Tls {
         }
 
         let files = Arc::new(files);
-        let config = self.build(mode, Arc::clone(&files)).ok()?;
-        Some(Loaded {
+        let config = self.build_config(mode, Arc::clone(&files)).ok()?;
+        Some(LoadedConfig {
             files,
             config: Some(config),
         })
     }
 
-    fn build(&self, mode: TlsMode, files: Arc<TlsFiles>) -> Result<Arc<ClientConfig>, UrlError> {
+    fn build_config(
+        &self,
+        mode: TlsMode,
+        files: Arc<TlsFiles>,
+    ) -> Result<Arc<ClientConfig>, UrlError> {
         let mut provider = crypto_provider();
         // P-256 comes first: MySQL asks for it, and MariaDB takes three times as long for P-384.
         provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
@@ -181,7 +193,7 @@ impl Tls {
             TlsMode::Disabled => None,
             _ => files
                 .identity(&provider)
-                .map_err(|(field, why)| self.fields.wrong(field, &why))?,
+                .map_err(|(field, why)| self.fields.invalid_value(field, &why))?,
         };
 
         let verifier = Verifier {
@@ -193,7 +205,7 @@ impl Tls {
             algorithms: provider.signature_verification_algorithms,
         };
         let config = ClientConfig::builder_with_provider(Arc::new(provider))
-            .with_protocol_versions(&versions(&self.fields))
+            .with_protocol_versions(&protocol_versions(&self.fields))
             .map_err(|_| UrlError::new("this build does not support any TLS version"))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
@@ -207,7 +219,7 @@ impl Tls {
 
 /// Returns the TLS versions to offer. A `tls-version` that lists only versions before 1.2 is
 /// ignored.
-fn versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
+fn protocol_versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
     let minimum = fields
         .text(Extra::SslMinProtocolVersion)
         .unwrap_or_default();
@@ -222,9 +234,12 @@ fn versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
 
 /// Returns the hashes in `ssl-fp`, and in the file `ssl-fplist`.
 fn fingerprints(fields: &Fields) -> Result<Vec<String>, UrlError> {
-    let mut text = fields.filled(Extra::SslFp).unwrap_or_default().to_owned();
-    if let Some(path) = fields.filled(Extra::SslFplist) {
-        let wrong = |why: &str| fields.wrong(Extra::SslFplist, &format!("{path}: {why}"));
+    let mut text = fields
+        .non_empty(Extra::SslFp)
+        .unwrap_or_default()
+        .to_owned();
+    if let Some(path) = fields.non_empty(Extra::SslFplist) {
+        let wrong = |why: &str| fields.invalid_value(Extra::SslFplist, &format!("{path}: {why}"));
         let list =
             read_string(&expand_home(path.as_ref())).map_err(|error| wrong(&describe(&error)))?;
         if list.trim().is_empty() {
@@ -248,10 +263,10 @@ mod tests {
     #[test]
     fn accepts_each_spelling_of_a_mode() {
         for name in ["verify-ca", "VERIFY_CA", "Verify-CA"] {
-            assert_eq!(TlsMode::named(name), Ok(TlsMode::VerifyCa), "{name}");
+            assert_eq!(TlsMode::from_name(name), Ok(TlsMode::VerifyCa), "{name}");
         }
         for name in ["", "on", "verify", "verifyca", "required "] {
-            assert!(TlsMode::named(name).is_err(), "{name}");
+            assert!(TlsMode::from_name(name).is_err(), "{name}");
         }
     }
 

@@ -15,7 +15,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use webpki::RawPublicKeyEntity;
 
-use super::certificate::{Certificate, Role, is_for, resembles};
+use super::certificate::{Certificate, Role, loosely_matches_host, matches_host};
 use super::chain::ChainSearch;
 use super::error::rejection;
 use super::files::TlsFiles;
@@ -156,7 +156,7 @@ impl Verifier {
             candidates.extend(&names);
             candidates.extend(&common);
         }
-        if candidates.iter().any(|name| is_for(name, host)) {
+        if candidates.iter().any(|name| matches_host(name, host)) {
             return Ok(());
         }
 
@@ -164,7 +164,10 @@ impl Verifier {
         if own_kind.is_empty() {
             unmatched.extend(server.common_names());
         }
-        if let Some(name) = unmatched.into_iter().find(|name| resembles(name, host)) {
+        if let Some(name) = unmatched
+            .into_iter()
+            .find(|name| loosely_matches_host(name, host))
+        {
             // psql may accept this name, so do not advise turning off the host name check.
             let kind = if is_address { "IP" } else { "DNS" };
             let host = host.to_str();

@@ -8,11 +8,11 @@ use super::error::{self, SESSION_EXPIRED, SESSION_MOVED};
 use super::wire::{self, EVENT, Op, OpResult, Welcome};
 use crate::lock::millis;
 use crate::store::Result;
-use crate::store::net::{self, Dial, Dialer, Failure, Stream, is_timeout};
+use crate::store::net::{self, ConnectFailure, Dial, Dialer, Stream, is_timeout};
 use crate::system::clock::{self, Tick};
 
 /// The time limit for closing a session.
-const FAREWELL: Duration = Duration::from_millis(100);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A session. It begins with its first request and outlives its connections. When it ends, the
 /// server deletes its ephemeral nodes.
@@ -38,7 +38,7 @@ impl fmt::Debug for ZkSession {
 
 impl ZkSession {
     /// Returns the session timeout that the server has granted.
-    pub(super) fn length(&self) -> Duration {
+    pub(super) fn granted_timeout(&self) -> Duration {
         millis(self.known.as_ref().map_or(0, |known| known.timeout.into()))
     }
 
@@ -53,7 +53,7 @@ impl ZkSession {
     /// dialer's current host, because a lease has no time to wait twice for a host that hangs.
     pub(super) fn connect(&mut self, dialer: &mut Dialer, root: &str) -> Result<()> {
         if let Some(open) = &self.open
-            && (open.host != dialer.host() || open.stream.is_closed())
+            && (open.host != dialer.host_index() || open.stream.is_closed())
         {
             self.open = None;
         }
@@ -63,10 +63,11 @@ impl ZkSession {
         }
 
         let known = self.known.as_ref();
-        let (open, welcome) = dialer.connect(|dial| match self.greet(dial, root, known)? {
-            (_, expired) if expired.timeout <= 0 => self.greet(dial, root, None),
-            resumed => Ok(resumed),
-        })?;
+        let (open, welcome) =
+            dialer.connect(|dial| match self.open_session(dial, root, known)? {
+                (_, expired) if expired.timeout <= 0 => self.open_session(dial, root, None),
+                resumed => Ok(resumed),
+            })?;
 
         if known.is_some_and(|known| known.session != welcome.session) {
             self.forget();
@@ -76,12 +77,12 @@ impl ZkSession {
         Ok(())
     }
 
-    fn greet(
+    fn open_session(
         &self,
         dial: &Dial<'_>,
         root: &str,
         known: Option<&Welcome>,
-    ) -> Result<(ZkConnection, Welcome), Failure> {
+    ) -> Result<(ZkConnection, Welcome), ConnectFailure> {
         let mut open = ZkConnection {
             stream: dial.open()?,
             host: dial.host,
@@ -91,11 +92,11 @@ impl ZkSession {
         };
 
         let timeout = i32::try_from(self.asked.as_millis()).unwrap_or(i32::MAX);
-        let mut hello = wire::hello(timeout, known);
+        let mut hello = wire::hello_packet(timeout, known);
 
         // Send the previous login too: ZooKeeper accepts any password, and the nodes' ACLs may
         // still require the previous password.
-        let previous = dial.server.as_last_accepted();
+        let previous = dial.server.with_accepted_credentials();
         let mut logins: Vec<_> = dial
             .server
             .login()
@@ -104,17 +105,17 @@ impl ZkSession {
             .collect();
         logins.dedup();
         for (user, password) in &logins {
-            hello.extend(wire::login(user, password));
+            hello.extend(wire::login_packet(user, password));
         }
         open.send(&hello)
-            .map_err(|error| error::at_login(dial.server, &error, false))?;
+            .map_err(|error| error::login_failure(dial.server, &error, false))?;
 
-        let unanswered = |error| error::at_login(dial.server, &error, true);
-        let welcome = open.welcome().map_err(unanswered)?;
+        let unanswered = |error| error::login_failure(dial.server, &error, true);
+        let welcome = open.read_welcome().map_err(unanswered)?;
         if welcome.timeout > 0 {
             for _ in &logins {
-                let reply = open.reply().map_err(unanswered)?;
-                error::check(dial.server, root, reply.code)?;
+                let reply = open.read_reply().map_err(unanswered)?;
+                error::check_code(dial.server, root, reply.code)?;
             }
         }
 
@@ -131,7 +132,7 @@ impl ZkSession {
         requests: &[Op],
     ) -> Result<Vec<OpResult>> {
         let Some(mut open) = self.open.take() else {
-            return Err(net::lost(
+            return Err(net::connection_lost(
                 &dialer.server,
                 &io::ErrorKind::NotConnected.into(),
             ));
@@ -141,14 +142,14 @@ impl ZkSession {
         let has_login = dialer.server.login().is_some();
         let replies = open
             .exchange(requests, has_login)
-            .map_err(|error| dialer.lost(&error))?;
+            .map_err(|error| dialer.leave_broken_host(&error))?;
 
         for reply in &replies {
-            if let Err(error) = error::check(&dialer.server, root, reply.code) {
+            if let Err(error) = error::check_code(&dialer.server, root, reply.code) {
                 match reply.code {
                     SESSION_EXPIRED => self.forget(),
                     SESSION_MOVED => {}
-                    _ if error.is_retryable() => dialer.leave(),
+                    _ if error.is_retryable() => dialer.leave_host(),
                     _ => self.open = Some(open),
                 }
                 return Err(error);
@@ -162,7 +163,7 @@ impl ZkSession {
     /// Sleeps until a watch fires, or for `limit`.
     pub(super) fn sleep(&mut self, dialer: &mut Dialer, limit: Duration) -> Result<()> {
         let end = clock::now() + limit;
-        let heartbeat = self.length() / 3;
+        let heartbeat = self.granted_timeout() / 3;
         if let Some(mut open) = self.open.take() {
             let slept = dialer.sleep(&mut open, |open| open.sleep(end, heartbeat))?;
             if slept.is_some() {
@@ -180,9 +181,9 @@ impl Drop for ZkSession {
         if self.lease.is_none()
             && let Some(open) = &mut self.open
         {
-            open.stream.set_deadline(clock::now() + FAREWELL);
+            open.stream.set_deadline(clock::now() + CLOSE_TIMEOUT);
             // If this fails, the session expires on the server later.
-            open.send(&wire::close()).ok();
+            open.send(&wire::close_packet()).ok();
         }
     }
 }
@@ -199,7 +200,7 @@ struct ZkConnection {
     has_event: bool,
 }
 
-fn invalid() -> io::Error {
+fn invalid_packet() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "it sent an invalid response")
 }
 
@@ -219,9 +220,11 @@ impl ZkConnection {
     }
 
     /// Returns the next packet. A partial packet survives a timeout.
-    fn packet(&mut self) -> io::Result<Vec<u8>> {
+    fn read_packet(&mut self) -> io::Result<Vec<u8>> {
         loop {
-            if let Some(packet) = wire::take_packet(&mut self.read).map_err(|()| invalid())? {
+            if let Some(packet) =
+                wire::take_packet(&mut self.read).map_err(|()| invalid_packet())?
+            {
                 return Ok(packet);
             }
             self.receive()?;
@@ -230,16 +233,16 @@ impl ZkConnection {
 
     /// Reads the first packet, which is short. Rejects a large length at once: another service's
     /// greeting parses as the length of a long packet, whose rest would never come.
-    fn welcome(&mut self) -> io::Result<Welcome> {
+    fn read_welcome(&mut self) -> io::Result<Welcome> {
         self.receive()?;
         if self.read.iter().take(3).any(|byte| *byte != 0) {
-            return Err(invalid());
+            return Err(invalid_packet());
         }
-        Welcome::read(&self.packet()?).ok_or_else(invalid)
+        Welcome::read(&self.read_packet()?).ok_or_else(invalid_packet)
     }
 
-    fn reply(&mut self) -> io::Result<OpResult> {
-        let reply = OpResult::read(&self.packet()?).ok_or_else(invalid)?;
+    fn read_reply(&mut self) -> io::Result<OpResult> {
+        let reply = OpResult::read(&self.read_packet()?).ok_or_else(invalid_packet)?;
         self.has_event |= reply.number == EVENT;
         Ok(reply)
     }
@@ -258,11 +261,11 @@ impl ZkConnection {
 
         let mut replies = Vec::new();
         while let Some(next) = numbers.get(replies.len()) {
-            match self.reply()? {
+            match self.read_reply()? {
                 // Events and heartbeats come in between.
                 reply if reply.number < 0 => {}
                 reply if reply.number == *next => replies.push(reply),
-                _ => return Err(invalid()),
+                _ => return Err(invalid_packet()),
             }
         }
         Ok(replies)
@@ -272,11 +275,11 @@ impl ZkConnection {
     fn sleep(&mut self, end: Tick, heartbeat: Duration) -> io::Result<()> {
         while !self.has_event && clock::now() < end {
             self.stream.set_deadline(end.min(clock::now() + heartbeat));
-            match self.reply() {
+            match self.read_reply() {
                 Ok(_) => {}
                 Err(error) if is_timeout(&error) => {
                     self.stream.set_deadline(clock::now() + heartbeat);
-                    self.send(&wire::ping())?;
+                    self.send(&wire::ping_packet())?;
                 }
                 Err(error) => return Err(error),
             }

@@ -14,7 +14,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
         ..Capabilities::everything(&["ZooKeeper"])
     },
     read_url,
-    endpoint,
+    endpoint: build_endpoint,
 };
 
 const URL: UrlSyntax = UrlSyntax {
@@ -24,7 +24,7 @@ const URL: UrlSyntax = UrlSyntax {
 };
 
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
-    match rest.strip_prefix("//").map(UrlParts::of) {
+    match rest.strip_prefix("//").map(UrlParts::parse) {
         // Unlike a database name, the path may contain slashes, so escape them for the parser.
         Some(parts) if parts.relative_path().contains('/') => {
             let path = parts.relative_path().replace('/', "%2F");
@@ -34,9 +34,9 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     }
 }
 
-fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
-    let root = root(fields)?;
+    let root = root_path(fields)?;
     let endpoint = ServerEndpoint::new(
         "ZooKeeper",
         server,
@@ -50,7 +50,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 }
 
 /// Returns the parent of all of dblock's nodes: empty, or `/` and a path.
-fn root(fields: &Fields) -> Result<String, UrlError> {
+fn root_path(fields: &Fields) -> Result<String, UrlError> {
     let path = fields
         .get(Field::Database)
         .unwrap_or_default()
@@ -63,7 +63,7 @@ fn root(fields: &Fields) -> Result<String, UrlError> {
     if path.contains('@') || has_invalid_name {
         // The path is not quoted, because it may be part of a password.
         let why = "the path after the host is not the path of a node";
-        return Err(fields.wrong(Field::Database, &why));
+        return Err(fields.invalid_value(Field::Database, &why));
     }
     Ok(format!("/{path}"))
 }
@@ -74,7 +74,7 @@ mod tests {
 
     fn server(rest: &str) -> Result<(Server, String), UrlError> {
         let fields = Fields::of_url(read_url(rest)?);
-        Ok((Server::new(&fields, &URL, false)?, root(&fields)?))
+        Ok((Server::new(&fields, &URL, false)?, root_path(&fields)?))
     }
 
     #[test]

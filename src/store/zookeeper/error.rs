@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
-use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::net::{self, ConnectFailure, FailureKind, Server};
 use crate::store::tls::{self, TlsFault};
 
 // Error codes (`KeeperException.Code`).
@@ -26,7 +26,7 @@ const QUOTA: i32 = -125;
 const THROTTLED: i32 = -127;
 
 /// Returns the error for a code, unless it only means that a node is not as expected.
-pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreError> {
+pub(super) fn check_code(server: &Server, root: &str, code: i32) -> Result<(), StoreError> {
     let it = |what: &str| format!("{server} {what}");
     Err(match code {
         0 | NO_NODE | BAD_VERSION | NODE_EXISTS | NOT_EMPTY => return Ok(()),
@@ -63,10 +63,10 @@ pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreE
 
 /// Returns why a connection broke before it had a session. `was_sent` says whether the first
 /// packet went out, which TLS allows only after its handshake.
-pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Failure {
+pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) -> ConnectFailure {
     let cause = match error.kind() {
         io::ErrorKind::UnexpectedEof => FailureKind::Full,
-        _ => FailureKind::of(error),
+        _ => FailureKind::from_io_error(error),
     };
     let is_closed = cause != FailureKind::Other;
     let error = match tls::explain(error) {
@@ -88,13 +88,13 @@ pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Fa
             "{server} doesn't look like ZooKeeper: name its clientPort (2181), or its \
              secureClientPort with ssl-mode=verify-identity"
         )),
-        _ => net::at_login(server, error),
+        _ => net::login_error(server, error),
     };
-    Failure { error, cause }
+    ConnectFailure { error, cause }
 }
 
 /// Returns the error for sessions that are shorter than a lease.
-pub(super) fn too_short(server: &Server, longest: Duration) -> StoreError {
+pub(super) fn session_too_short(server: &Server, longest: Duration) -> StoreError {
     let longest = humantime::format_duration(longest);
     Denied(format!(
         "{server} ends the session of a silent client after {longest}: use a --ttl of at most \

@@ -3,7 +3,7 @@
 use super::nodes;
 use super::wire::{OpResult, Welcome, take_packet};
 use crate::fuzz;
-use crate::store::kv::Name;
+use crate::store::kv::CellName;
 
 fn sized(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
@@ -36,14 +36,14 @@ fn packets() {
             return false;
         };
         let names = reply.names().unwrap_or_default();
-        for (key, name) in names.iter().filter_map(|node| nodes::parse(node)) {
-            let path = nodes::path("", &key, &name);
-            let node = &path[nodes::group("", &key).len() + 1..];
-            assert_eq!(nodes::parse(node), Some((key, name)));
+        for (key, name) in names.iter().filter_map(|node| nodes::parse_node_name(node)) {
+            let path = nodes::cell_path("", &key, &name);
+            let node = &path[nodes::group_path("", &key).len() + 1..];
+            assert_eq!(nodes::parse_node_name(node), Some((key, name)));
         }
         let cell = reply
             .node()
-            .map(|(text, stat)| nodes::cell(Name::Slot(0), &text, &stat));
+            .map(|(text, stat)| nodes::parse_cell(CellName::Slot(0), &text, &stat));
         reply.multi().is_some() || cell.is_some() || !names.is_empty()
     });
 }

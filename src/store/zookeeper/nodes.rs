@@ -5,17 +5,17 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use super::wire::CreateMode::{Ephemeral, Persistent};
 use super::wire::{NodeStat, Op};
 use crate::lock::{Key, Owner, is_state_slot};
-use crate::store::kv::{Cell, CellChange, Countdown, Mutation, Name, Snapshot};
+use crate::store::kv::{Cell, CellChange, CellName, Countdown, Mutation, Snapshot};
 
 /// The parent of all of dblock's nodes.
 pub(super) const BASE: &str = "/dblock";
 
 /// Number of nodes over which the cells are spread.
-const GROUPS: u32 = 64;
+const GROUP_COUNT: u32 = 64;
 
 /// The characters that are escaped in the name of a node: above all `/`, which ends it, and
 /// `@`, which ends the key.
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+const ESCAPED_CHARS: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
@@ -25,35 +25,35 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b',');
 
 /// Returns the path of the node whose version shows whether a key has changed.
-pub(super) fn group(root: &str, key: &Key) -> String {
-    let number = crc32fast::hash(key.as_str().as_bytes()) % GROUPS;
+pub(super) fn group_path(root: &str, key: &Key) -> String {
+    let number = crc32fast::hash(key.as_str().as_bytes()) % GROUP_COUNT;
     format!("{root}{BASE}/{number:02x}")
 }
 
 /// Returns the paths of all group nodes, the parents of the cells.
-pub(super) fn groups(root: &str) -> Vec<String> {
-    (0..GROUPS)
+pub(super) fn group_paths(root: &str) -> Vec<String> {
+    (0..GROUP_COUNT)
         .map(|number| format!("{root}{BASE}/{number:02x}"))
         .collect()
 }
 
 /// Returns the path of a cell.
-pub(super) fn path(root: &str, key: &Key, name: &Name) -> String {
-    let encoded = utf8_percent_encode(key.as_str(), ENCODED);
-    format!("{}/{encoded}@{name}", group(root, key))
+pub(super) fn cell_path(root: &str, key: &Key, name: &CellName) -> String {
+    let encoded = utf8_percent_encode(key.as_str(), ESCAPED_CHARS);
+    format!("{}/{encoded}@{name}", group_path(root, key))
 }
 
 /// Returns the paths and names of the cells in these slots.
-pub(super) fn of_slots(root: &str, key: &Key, slots: &[u16]) -> Vec<(String, Name)> {
+pub(super) fn slot_paths(root: &str, key: &Key, slots: &[u16]) -> Vec<(String, CellName)> {
     slots
         .iter()
-        .map(|slot| Name::Slot(*slot))
-        .map(|name| (path(root, key, &name), name))
+        .map(|slot| CellName::Slot(*slot))
+        .map(|name| (cell_path(root, key, &name), name))
         .collect()
 }
 
 /// Reverses the last part of [`path`]. Other programs may have nodes of their own.
-pub(super) fn parse(node: &str) -> Option<(Key, Name)> {
+pub(super) fn parse_node_name(node: &str) -> Option<(Key, CellName)> {
     let (key, name) = node.split_once('@')?;
     let key = percent_decode_str(key).decode_utf8().ok()?;
     Some((Key::from_store(key.into_owned()), name.parse().ok()?))
@@ -61,7 +61,7 @@ pub(super) fn parse(node: &str) -> Option<(Key, Name)> {
 
 /// Reads the cell in a node: when it was made, when it was renewed, and its text. `-` stands for
 /// the time of the write, which only the server knows. Another program's data is read as text only.
-pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
+pub(super) fn parse_cell(name: CellName, node: &str, stat: &NodeStat) -> Cell {
     let (made_at, renewed_at, text) =
         split_times(node, stat).unwrap_or((stat.created_at, stat.changed_at, node));
     Cell {
@@ -93,7 +93,7 @@ fn parse_time(text: &str, written_at: i64) -> Option<i64> {
 
 /// Returns the requests that make a change to the cell at this path. `owns_held` says whether
 /// the session that sends them already has the lease's node, `PATH/held`.
-pub(super) fn requests(
+pub(super) fn change_requests(
     path: &str,
     old: Option<&Cell>,
     change: &CellChange,
@@ -114,8 +114,8 @@ pub(super) fn requests(
             }
 
             let mode = match change.name {
-                Name::Waiter(_) => Ephemeral,
-                Name::Slot(_) => Persistent,
+                CellName::Waiter(_) => Ephemeral,
+                CellName::Slot(_) => Persistent,
             };
             requests.push(Op::Create(path.to_owned(), format!("- - {text}"), mode));
             if is_lease {
@@ -157,7 +157,11 @@ pub(super) fn requests(
 }
 
 /// Returns the key after a transaction with these changes. `group` is the node above the cells.
-pub(super) fn after(mut snapshot: Snapshot, changes: &[CellChange], group: &NodeStat) -> Snapshot {
+pub(super) fn snapshot_after(
+    mut snapshot: Snapshot,
+    changes: &[CellChange],
+    group: &NodeStat,
+) -> Snapshot {
     let version = group.changed.cast_unsigned();
     let now = group.changed_at;
     for change in changes {
@@ -180,7 +184,7 @@ pub(super) fn watched_cells<'a>(snapshot: &'a Snapshot, waiter: &Owner) -> Vec<&
     snapshot
         .cells
         .iter()
-        .filter(|cell| matches!(cell.name, Name::Slot(slot) if !is_state_slot(slot)))
+        .filter(|cell| matches!(cell.name, CellName::Slot(slot) if !is_state_slot(slot)))
         .collect()
 }
 
@@ -190,7 +194,7 @@ mod tests {
 
     use super::*;
 
-    const SLOT: Name = Name::Slot(0);
+    const SLOT: CellName = CellName::Slot(0);
 
     fn stat(transaction: i64, at: i64, children: i32) -> NodeStat {
         NodeStat {
@@ -227,23 +231,25 @@ mod tests {
     #[test]
     fn node_names_encode_any_key() {
         for text in ["a", "a/b@slot:0", "ä 100%", ".", "\u{feff}"] {
-            for name in [SLOT, Name::Waiter(Owner::generate())] {
+            for name in [SLOT, CellName::Waiter(Owner::generate())] {
                 let key = Key::new(text).expect("a key");
-                let path = path("/apps", &key, &name);
-                let node = path.strip_prefix(&group("/apps", &key)).expect("a group");
+                let path = cell_path("/apps", &key, &name);
+                let node = path
+                    .strip_prefix(&group_path("/apps", &key))
+                    .expect("a group");
                 assert!(node[1..].is_ascii() && !node[1..].contains('/'), "{node}");
-                assert_eq!(parse(&node[1..]), Some((key, name)));
+                assert_eq!(parse_node_name(&node[1..]), Some((key, name)));
             }
         }
-        assert_eq!(parse("else"), None);
-        assert!(groups("/r").contains(&group("/r", &Key::from_store("k".into()))));
+        assert_eq!(parse_node_name("else"), None);
+        assert!(group_paths("/r").contains(&group_path("/r", &Key::from_store("k".into()))));
     }
 
     #[test]
     fn lease_has_an_ephemeral_node() {
-        let old = cell(SLOT, "5 6 x", &stat(3, 9, 1));
+        let old = parse_cell(SLOT, "5 6 x", &stat(3, 9, 1));
         let one = |old, to, is_lease, keeps| {
-            described(&requests("/c", old, &change(to, is_lease), keeps))
+            described(&change_requests("/c", old, &change(to, is_lease), keeps))
         };
         let text = || "y".to_owned();
         assert_eq!(
@@ -280,7 +286,7 @@ mod tests {
     /// What a client expects after its change is what others read.
     #[test]
     fn predicts_the_result_of_a_change() {
-        let old = cell(SLOT, "5 6 x", &stat(3, 9, 1));
+        let old = parse_cell(SLOT, "5 6 x", &stat(3, 9, 1));
         let text = || "y".to_owned();
         for (to, is_lease) in [
             (Mutation::Granted(text()), true),
@@ -290,7 +296,7 @@ mod tests {
             (Mutation::Rewritten(text()), false),
         ] {
             let change = change(to, is_lease);
-            let requests = requests("/c", Some(&old), &change, true);
+            let requests = change_requests("/c", Some(&old), &change, true);
             let written = requests.iter().find_map(|request| match request {
                 Op::Create(path, text, _) if path == "/c" => Some((text, 7, 70)),
                 Op::Set(_, text, _) => Some((text, 3, 9)),
@@ -302,32 +308,32 @@ mod tests {
                 created_at,
                 ..stat(7, 70, is_lease.into())
             };
-            let read = cell(SLOT, written, &stat);
+            let read = parse_cell(SLOT, written, &stat);
             assert_eq!(change.apply(Some(&old), 7, 70), Some(read), "{change:?}");
         }
     }
 
     #[test]
     fn a_waiter_waits_for_the_one_ahead() {
-        let cell = |name, mark| cell(name, "", &stat(mark, 0, 0));
+        let cell = |name, mark| parse_cell(name, "", &stat(mark, 0, 0));
         let ids = [(); 3].map(|()| Owner::generate());
-        let waiter = |place: usize, mark| cell(Name::Waiter(ids[place].clone()), mark);
-        let slots = [0, 1, crate::lock::SCHEDULE_SLOT].map(|slot| cell(Name::Slot(slot), 1));
+        let waiter = |place: usize, mark| cell(CellName::Waiter(ids[place].clone()), mark);
+        let slots = [0, 1, crate::lock::SCHEDULE_SLOT].map(|slot| cell(CellName::Slot(slot), 1));
         let waiters = [waiter(2, 9), waiter(0, 5), waiter(1, 7)];
         let seen = Snapshot::new(Key::from_store("k".into()), 0, [slots, waiters].concat());
-        let names = |waiter: &Owner| -> Vec<Name> {
+        let names = |waiter: &Owner| -> Vec<CellName> {
             let cells = watched_cells(&seen, waiter).into_iter();
             cells.map(|cell| cell.name.clone()).collect()
         };
-        assert_eq!(names(&ids[0]), [Name::Slot(0), Name::Slot(1)]);
-        assert_eq!(names(&ids[1]), [Name::Waiter(ids[0].clone())]);
-        assert_eq!(names(&ids[2]), [Name::Waiter(ids[1].clone())]);
+        assert_eq!(names(&ids[0]), [CellName::Slot(0), CellName::Slot(1)]);
+        assert_eq!(names(&ids[1]), [CellName::Waiter(ids[0].clone())]);
+        assert_eq!(names(&ids[2]), [CellName::Waiter(ids[1].clone())]);
     }
 
     #[test]
     fn foreign_data_is_read_as_text() {
         for text in ["", "mine", "1 2", "a b c"] {
-            let cell = cell(SLOT, text, &stat(3, 9, 0));
+            let cell = parse_cell(SLOT, text, &stat(3, 9, 0));
             assert_eq!(
                 (cell.text.as_str(), cell.made_at, cell.renewed_at),
                 (text, 9, 9)

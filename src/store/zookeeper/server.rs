@@ -10,20 +10,22 @@ use super::nodes::{self, BASE};
 use super::wire::{CreateMode, NodeStat, Op, OpResult};
 use super::{error, examine};
 use crate::lock::{Key, Owner};
-use crate::store::kv::{Basis, Cell, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
+use crate::store::kv::{
+    Cell, CellChange, CellName, ChangeOutcome, Freshness, KvBackend, Mutation, Snapshot,
+};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
 
 /// The timeout of sessions that own no long-lived node.
-const SHORT: Duration = Duration::from_secs(10);
+const SHORT_SESSION: Duration = Duration::from_secs(10);
 /// The longest session that the protocol can request.
-const LONGEST: Duration = Duration::from_millis(i32::MAX as u64);
+const LONGEST_SESSION: Duration = Duration::from_millis(i32::MAX as u64);
 /// How long the leader's time is extrapolated from one change.
 const CLOCK_KEPT: Duration = Duration::from_secs(60);
 
 /// The paths and names of cells, by key.
-type NodesByKey = BTreeMap<Key, Vec<(String, Name)>>;
+type NodesByKey = BTreeMap<Key, Vec<(String, CellName)>>;
 
 /// The cells in a ZooKeeper ensemble.
 #[derive(Debug)]
@@ -42,21 +44,21 @@ pub(super) struct ZooKeeperBackend {
 }
 
 /// Returns the length of the session for a change that grants or renews a lease.
-fn session_length(change: &CellChange) -> Option<Duration> {
+fn session_timeout(change: &CellChange) -> Option<Duration> {
     match change.to {
-        Mutation::Granted(_) | Mutation::Renewed(_) => Some(change.lease?.min(LONGEST)),
+        Mutation::Granted(_) | Mutation::Renewed(_) => Some(change.lease?.min(LONGEST_SESSION)),
         _ => None,
     }
 }
 
 /// Returns whether a session has this length, if one is given, and owns no lease outside `paths`.
-fn session_fits(session: &ZkSession, paths: &[String], length: Option<Duration>) -> bool {
+fn session_fits(session: &ZkSession, paths: &[String], timeout: Option<Duration>) -> bool {
     if let Some((owned, _)) = &session.lease
         && !paths.contains(owned)
     {
         return false;
     }
-    length.is_none_or(|length| session.asked == length)
+    timeout.is_none_or(|timeout| session.asked == timeout)
 }
 
 /// Returns whether the answer to an [`Op::Watch`] shows a cell as it was read: its node still
@@ -79,12 +81,12 @@ impl ZooKeeperBackend {
         }
     }
 
-    fn base(&self) -> String {
+    fn base_path(&self) -> String {
         format!("{}{BASE}", self.root)
     }
 
     /// Unwraps a part of a response.
-    fn valid<T>(&self, part: Option<T>) -> Result<T> {
+    fn require_valid<T>(&self, part: Option<T>) -> Result<T> {
         part.ok_or_else(|| {
             let server = &self.dialer.server;
             StoreError::Unavailable(format!("{server} sent an invalid response: see its log"))
@@ -92,21 +94,21 @@ impl ZooKeeperBackend {
     }
 
     /// Runs `call` in a session that may change the cells at these paths, and has this length.
-    fn within<T>(
+    fn with_session<T>(
         &mut self,
         paths: &[String],
-        length: Option<Duration>,
+        timeout: Option<Duration>,
         call: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
-        let fits = |session: &mut ZkSession| session_fits(session, paths, length);
+        let fits = |session: &mut ZkSession| session_fits(session, paths, timeout);
         if let Some(session) = self.holding.take_if(fits) {
             self.session = session;
         } else if let Some(session) = self.general.take_if(fits) {
             self.session = session;
         } else {
             let idle = self.dialer.limits.idle;
-            let default_length = if idle.is_zero() { SHORT } else { idle };
-            self.session.asked = length.unwrap_or(default_length).min(LONGEST);
+            let default_length = if idle.is_zero() { SHORT_SESSION } else { idle };
+            self.session.asked = timeout.unwrap_or(default_length).min(LONGEST_SESSION);
         }
 
         let answer = call(self);
@@ -129,13 +131,13 @@ impl ZooKeeperBackend {
 
     /// Makes a call of one request. Returns `None` if its node does not exist.
     fn ask_once(&mut self, request: Op) -> Result<Option<OpResult>> {
-        let mut replies = self.within(&[], None, |cells| cells.ask(&[request]))?;
+        let mut replies = self.with_session(&[], None, |cells| cells.ask(&[request]))?;
         Ok(replies.pop().filter(|reply| reply.code == 0))
     }
 
     /// Returns a request whose answer has the leader's time.
-    fn stamp(&self) -> Op {
-        Op::Set(self.base(), String::new(), None)
+    fn clock_request(&self) -> Op {
+        Op::Set(self.base_path(), String::new(), None)
     }
 
     fn set_clock(&mut self, stat: &NodeStat, sent: Tick) {
@@ -147,11 +149,15 @@ impl ZooKeeperBackend {
     }
 
     /// Sorts the children of these groups by key.
-    fn by_key(&self, groups: &[String], replies: &[OpResult]) -> Result<NodesByKey> {
+    fn nodes_by_key(&self, groups: &[String], replies: &[OpResult]) -> Result<NodesByKey> {
         let mut keys = NodesByKey::new();
-        for (group, reply) in groups.iter().zip(replies).filter(|(_, it)| it.code == 0) {
-            for node in self.valid(reply.names())? {
-                if let Some((key, name)) = nodes::parse(&node) {
+        for (group, reply) in groups
+            .iter()
+            .zip(replies)
+            .filter(|(_, reply)| reply.code == 0)
+        {
+            for node in self.require_valid(reply.names())? {
+                if let Some((key, name)) = nodes::parse_node_name(&node) {
                     let path = format!("{group}/{node}");
                     keys.entry(key).or_default().push((path, name));
                 }
@@ -170,8 +176,8 @@ impl ZooKeeperBackend {
             let mut cells = Vec::new();
             for ((_, name), reply) in nodes.into_iter().zip(&mut replies) {
                 if reply.code == 0 {
-                    let (text, stat) = self.valid(reply.node())?;
-                    cells.push(nodes::cell(name, &text, &stat));
+                    let (text, stat) = self.require_valid(reply.node())?;
+                    cells.push(nodes::parse_cell(name, &text, &stat));
                 }
             }
             snapshots.push(Snapshot::new(key, self.leader_time(&cells), cells));
@@ -197,12 +203,12 @@ impl ZooKeeperBackend {
             .clock
             .is_none_or(|clock| sent - clock.answered >= CLOCK_KEPT);
         if needs_clock {
-            requests.push(self.stamp());
+            requests.push(self.clock_request());
         }
 
         let replies = self.ask(&requests)?;
         if let Some(stamped) = replies.get(node_count) {
-            let stat = self.valid(stamped.stat())?;
+            let stat = self.require_valid(stamped.stat())?;
             self.set_clock(&stat, sent);
         }
         Ok(replies)
@@ -226,7 +232,7 @@ impl ZooKeeperBackend {
     fn read(&mut self, old: &Snapshot) -> Result<Snapshot> {
         let key = &old.key;
         let is_whole_key = old.only_slots.is_empty();
-        let group = nodes::group(&self.root, key);
+        let group = nodes::group_path(&self.root, key);
 
         // Read the version first, so that any later change is detected.
         let mut requests = vec![Op::Sync(group.clone()), Op::Get(group.clone())];
@@ -238,12 +244,12 @@ impl ZooKeeperBackend {
         let mut revision = None;
         let mut nodes = None;
         if replies[1..].iter().all(|reply| reply.code == 0) {
-            let (_, stat) = self.valid(replies[1].node())?;
+            let (_, stat) = self.require_valid(replies[1].node())?;
             revision = Some(stat.version.into());
             nodes = if is_whole_key {
-                self.by_key(&[group], &replies[2..])?.remove(key)
+                self.nodes_by_key(&[group], &replies[2..])?.remove(key)
             } else {
-                Some(nodes::of_slots(&self.root, key, &old.only_slots))
+                Some(nodes::slot_paths(&self.root, key, &old.only_slots))
             };
         }
 
@@ -269,9 +275,9 @@ impl ZooKeeperBackend {
 
     /// Renews a waiter's node, and reads the key. No decision depends on that node, so this leaves the
     /// version of the group alone. Otherwise a long queue would keep grants from ever committing.
-    fn renew_waiter(&mut self, snapshot: &Snapshot, change: &CellChange) -> Result<Changed> {
-        let path = nodes::path(&self.root, &snapshot.key, &change.name);
-        let requests = nodes::requests(&path, snapshot.cell(&change.name), change, false);
+    fn renew_waiter(&mut self, snapshot: &Snapshot, change: &CellChange) -> Result<ChangeOutcome> {
+        let path = nodes::cell_path(&self.root, &snapshot.key, &change.name);
+        let requests = nodes::change_requests(&path, snapshot.cell(&change.name), change, false);
         let is_done = self.ask(&requests)?.iter().all(|reply| reply.code == 0);
         Ok((is_done, self.read(snapshot)?))
     }
@@ -282,7 +288,7 @@ impl ZooKeeperBackend {
         let dialer = &mut self.dialer;
         let root = &self.root;
         let session = &mut self.session;
-        let group = nodes::group(root, &snapshot.key);
+        let group = nodes::group_path(root, &snapshot.key);
         let Some(Ok(version)) = snapshot.revision.map(i32::try_from) else {
             self.create(&group)?;
             return Ok(None);
@@ -290,36 +296,39 @@ impl ZooKeeperBackend {
 
         // Connect first: the session's timeout and lease are valid only if it has not expired.
         session.connect(dialer, root)?;
-        if let Some(needed) = changes.iter().filter_map(session_length).max()
-            && needed > session.length()
+        if let Some(needed) = changes.iter().filter_map(session_timeout).max()
+            && needed > session.granted_timeout()
         {
-            return Err(error::too_short(&dialer.server, session.length()));
+            return Err(error::session_too_short(
+                &dialer.server,
+                session.granted_timeout(),
+            ));
         }
 
         let mut parts = vec![Op::Set(group, String::new(), Some(version))];
         for change in changes {
-            let path = nodes::path(root, &snapshot.key, &change.name);
+            let path = nodes::cell_path(root, &snapshot.key, &change.name);
             let old = snapshot.cell(&change.name);
             let owns_held =
                 old.is_some_and(|old| session.lease == Some((path.clone(), old.version)));
-            parts.extend(nodes::requests(&path, old, change, owns_held));
+            parts.extend(nodes::change_requests(&path, old, change, owns_held));
         }
 
         let sent = clock::now();
         // Without reconnecting, because these requests fit only this session.
         let replies = session.send(dialer, root, &[Op::Multi(parts)])?;
-        let stat = match self.valid(replies[0].multi())? {
+        let stat = match self.require_valid(replies[0].multi())? {
             Ok(stat) => stat,
             Err(code) => {
-                error::check(&self.dialer.server, &self.root, code)?;
+                error::check_code(&self.dialer.server, &self.root, code)?;
                 return Ok(None);
             }
         };
         self.set_clock(&stat, sent);
 
         for change in changes {
-            let path = nodes::path(&self.root, &snapshot.key, &change.name);
-            if session_length(change).is_some() {
+            let path = nodes::cell_path(&self.root, &snapshot.key, &change.name);
+            if session_timeout(change).is_some() {
                 self.session.lease = Some((path, stat.changed.cast_unsigned()));
             } else if change.lease.is_none() {
                 self.session.lease.take_if(|(owned, _)| *owned == path);
@@ -341,18 +350,18 @@ impl KvBackend for ZooKeeperBackend {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
         let paths: Vec<String> = changes
             .iter()
-            .map(|change| nodes::path(&self.root, &snapshot.key, &change.name))
+            .map(|change| nodes::cell_path(&self.root, &snapshot.key, &change.name))
             .collect();
-        let length = changes.iter().filter_map(session_length).max();
+        let timeout = changes.iter().filter_map(session_timeout).max();
         // A ZooKeeper snapshot is never `closed`, so a lost lease is never restored.
         let restores = changes
             .iter()
             .any(|change| matches!(change.to, Mutation::Restored(..)));
 
-        self.within(&paths, length, |cells| {
+        self.with_session(&paths, timeout, |cells| {
             cells.session.connect(&mut cells.dialer, &cells.root)?;
             // A server that has lost the session may have lost its data too. It then reuses version
             // numbers, so another holder's lock could match the expected version.
@@ -362,19 +371,19 @@ impl KvBackend for ZooKeeperBackend {
             }
 
             if let [change] = changes
-                && let (Name::Waiter(_), Mutation::Renewed(_)) = (&change.name, &change.to)
+                && let (CellName::Waiter(_), Mutation::Renewed(_)) = (&change.name, &change.to)
             {
                 return cells.renew_waiter(snapshot, change);
             }
 
             let mut latest = match snapshot.basis {
-                Basis::Guess => cells.read(snapshot)?,
-                Basis::Remembered | Basis::Current => snapshot.clone(),
+                Freshness::Guess => cells.read(snapshot)?,
+                Freshness::Remembered | Freshness::Current => snapshot.clone(),
             };
             // Other clients may change other keys of the same group.
-            while latest.fits(changes) {
+            while latest.matches_expected(changes) {
                 if let Some(group) = cells.commit(&latest, changes)? {
-                    return Ok((true, nodes::after(latest, changes, &group)));
+                    return Ok((true, nodes::snapshot_after(latest, changes, &group)));
                 }
 
                 if clock::now() >= cells.dialer.deadline() {
@@ -389,14 +398,14 @@ impl KvBackend for ZooKeeperBackend {
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
-        let groups = nodes::groups(&self.root);
-        let mut requests = vec![Op::Sync(self.base())];
+        let groups = nodes::group_paths(&self.root);
+        let mut requests = vec![Op::Sync(self.base_path())];
         requests.extend(groups.iter().cloned().map(Op::Children));
 
-        self.within(&[], None, |cells| {
+        self.with_session(&[], None, |cells| {
             let replies = cells.ask(&requests)?;
             let page = cells
-                .by_key(&groups, &replies[1..])?
+                .nodes_by_key(&groups, &replies[1..])?
                 .into_iter()
                 .filter(|(key, _)| Some(key) > after)
                 .take(limit as usize)
@@ -409,10 +418,10 @@ impl KvBackend for ZooKeeperBackend {
         let awaited = nodes::watched_cells(snapshot, waiter);
         let watches: Vec<Op> = awaited
             .iter()
-            .map(|cell| Op::Watch(nodes::path(&self.root, &snapshot.key, &cell.name)))
+            .map(|cell| Op::Watch(nodes::cell_path(&self.root, &snapshot.key, &cell.name)))
             .collect();
 
-        self.within(&[], None, |cells| {
+        self.with_session(&[], None, |cells| {
             if watches.is_empty() {
                 return Ok(());
             }
@@ -431,12 +440,12 @@ impl KvBackend for ZooKeeperBackend {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        self.within(&[], None, |cells| {
+        self.with_session(&[], None, |cells| {
             let sent = clock::now();
-            let mut reply = cells.ask(&[cells.stamp()])?.remove(0);
+            let mut reply = cells.ask(&[cells.clock_request()])?.remove(0);
             if reply.code == error::NO_NODE {
-                cells.create(&cells.base())?;
-                reply = cells.ask(&[cells.stamp()])?.remove(0);
+                cells.create(&cells.base_path())?;
+                reply = cells.ask(&[cells.clock_request()])?.remove(0);
             }
 
             if reply.code != 0 {
@@ -451,16 +460,16 @@ impl KvBackend for ZooKeeperBackend {
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
-        self.session.asked = LONGEST;
+        self.session.asked = LONGEST_SESSION;
         let replies = self.ask(&[Op::Get("/zookeeper/config".to_owned())]);
-        let longest = mem::take(&mut self.session).length();
+        let longest = mem::take(&mut self.session).granted_timeout();
 
         let config = replies?[0].node().map(|(text, _)| text);
         Ok(examine::findings(config, longest))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        let reply = self.ask_once(Op::Get(self.base()))?;
+        let reply = self.ask_once(Op::Get(self.base_path()))?;
         let node = reply.and_then(|reply| reply.node());
         Ok(node.map(|(_, stat)| format!("{}-{:x}", stat.created_at, stat.created)))
     }

@@ -124,7 +124,7 @@ impl Encoder {
             Op::Multi(parts) => {
                 let mut packet = self;
                 for part in parts {
-                    let head = packet.int(part.operation()).flag(false).int(-1);
+                    let head = packet.int(part.opcode()).flag(false).int(-1);
                     packet = head.request(part, has_login);
                 }
                 // A head with the flag set ends the list.
@@ -139,7 +139,7 @@ impl Encoder {
 }
 
 impl Op {
-    fn operation(&self) -> i32 {
+    fn opcode(&self) -> i32 {
         match self {
             Self::Create(..) => 1,
             Self::Delete(_) => 2,
@@ -155,14 +155,14 @@ impl Op {
     pub(super) fn packet(&self, number: i32, has_login: bool) -> Vec<u8> {
         Encoder::default()
             .int(number)
-            .int(self.operation())
+            .int(self.opcode())
             .request(self, has_login)
             .finish()
     }
 }
 
 /// Returns the packet that opens a session, or resumes a known one.
-pub(super) fn hello(timeout: i32, known: Option<&Welcome>) -> Vec<u8> {
+pub(super) fn hello_packet(timeout: i32, known: Option<&Welcome>) -> Vec<u8> {
     let (session, password) = match known {
         Some(known) => (known.session, known.password.as_slice()),
         None => (0, [0; 16].as_slice()),
@@ -181,7 +181,7 @@ pub(super) fn hello(timeout: i32, known: Option<&Welcome>) -> Vec<u8> {
 }
 
 /// Returns the packet that logs in.
-pub(super) fn login(user: &str, password: &str) -> Vec<u8> {
+pub(super) fn login_packet(user: &str, password: &str) -> Vec<u8> {
     Encoder::default()
         .int(AUTH)
         .int(100)
@@ -192,12 +192,12 @@ pub(super) fn login(user: &str, password: &str) -> Vec<u8> {
 }
 
 /// Returns the packet that keeps a session alive.
-pub(super) fn ping() -> Vec<u8> {
+pub(super) fn ping_packet() -> Vec<u8> {
     Encoder::default().int(PING).int(11).finish()
 }
 
 /// Returns the packet that ends a session.
-pub(super) fn close() -> Vec<u8> {
+pub(super) fn close_packet() -> Vec<u8> {
     Encoder::default().int(0).int(CLOSE).finish()
 }
 
@@ -333,11 +333,11 @@ mod tests {
 
     #[test]
     fn packets_are_taken_when_they_are_complete() {
-        let mut read = ping();
+        let mut read = ping_packet();
         assert_eq!(read, [0, 0, 0, 8, 255, 255, 255, 254, 0, 0, 0, 11]);
         read.extend([0, 0]);
         let packet = take_packet(&mut read).expect("a length");
-        assert_eq!(packet.as_deref(), Some(&ping()[4..]));
+        assert_eq!(packet.as_deref(), Some(&ping_packet()[4..]));
         assert_eq!((take_packet(&mut read), read.len()), (Ok(None), 2));
         read.extend([0, 1, 7]);
         assert_eq!(take_packet(&mut read), Ok(Some(vec![7])));
@@ -373,6 +373,6 @@ mod tests {
     /// The last byte is the field `readOnly`. Without it, a member that is cut off refuses the client.
     #[test]
     fn a_client_does_not_accept_a_read_only_server() {
-        assert_eq!(hello(10_000, None).last(), Some(&0));
+        assert_eq!(hello_packet(10_000, None).last(), Some(&0));
     }
 }

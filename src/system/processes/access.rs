@@ -23,19 +23,19 @@ pub(crate) struct SignalAccess {
 
 impl SignalAccess {
     /// Returns `None` if the process is gone, or `/proc` hides it.
-    pub(crate) fn of(pid: Pid) -> Option<Self> {
+    pub(crate) fn for_pid(pid: Pid) -> Option<Self> {
         // A process's name, in the first line, need not be UTF-8.
         let status = fs::read(format!("/proc/{pid}/status")).ok()?;
         let status = String::from_utf8_lossy(&status);
 
-        let mut users = value(&status, "Uid:")?.split_whitespace();
+        let mut users = status_field(&status, "Uid:")?.split_whitespace();
         Some(Self {
             real_user: users.next()?.parse().ok()?,
             effective_user: users.next()?.parse().ok()?,
             saved_user: users.next()?.parse().ok()?,
-            capabilities: u64::from_str_radix(value(&status, "CapEff:")?, 16).ok()?,
-            blocked_signals: u64::from_str_radix(value(&status, "SigBlk:")?, 16).ok()?,
-            pending_signals: u64::from_str_radix(value(&status, "ShdPnd:")?, 16).ok()?,
+            capabilities: u64::from_str_radix(status_field(&status, "CapEff:")?, 16).ok()?,
+            blocked_signals: u64::from_str_radix(status_field(&status, "SigBlk:")?, 16).ok()?,
+            pending_signals: u64::from_str_radix(status_field(&status, "ShdPnd:")?, 16).ok()?,
         })
     }
 
@@ -56,7 +56,7 @@ impl SignalAccess {
     }
 }
 
-fn value<'a>(status: &'a str, name: &str) -> Option<&'a str> {
+fn status_field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
     let rest = status.lines().find_map(|line| line.strip_prefix(name))?;
     Some(rest.trim())
 }
@@ -65,7 +65,7 @@ fn value<'a>(status: &'a str, name: &str) -> Option<&'a str> {
 mod tests {
     use super::*;
 
-    fn of_users(
+    fn with_user_ids(
         [real_user, effective_user, saved_user]: [u32; 3],
         capabilities: u64,
     ) -> SignalAccess {
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn who_may_signal_whom() {
-        let target = of_users([1, 2, 3], 0);
+        let target = with_user_ids([1, 2, 3], 0);
         for (users, capabilities, expected) in [
             ([1, 9, 9], 0, true),
             ([9, 3, 9], 0, true),
@@ -89,7 +89,7 @@ mod tests {
             ([9, 9, 9], 0b10_0000, true),
             ([9, 9, 9], !0b10_0000, false),
         ] {
-            let sender = of_users(users, capabilities);
+            let sender = with_user_ids(users, capabilities);
             assert_eq!(sender.may_signal(&target), expected, "{sender:?}");
         }
     }

@@ -17,7 +17,7 @@ use crate::system::clock::{self, Tick};
 use crate::system::signals;
 
 /// The pause between two listings. They find the processes whose parents cannot be killed.
-const LIST_AGAIN: Duration = Duration::from_millis(100);
+const LISTING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The children that a round does not treat like the others.
 #[derive(Clone, Copy, Debug, Default)]
@@ -52,7 +52,7 @@ impl TreeKiller {
         let mut tree = Vec::new();
         let is_first = self.listed_at.is_none();
         if is_first {
-            tree = listing.below(getpid(), except.strangers);
+            tree = listing.descendants_of(getpid(), except.strangers);
         }
 
         let mut children = listing.children(getpid());
@@ -63,9 +63,9 @@ impl TreeKiller {
         let is_listing_due = listing.is_complete()
             || self
                 .listed_at
-                .is_some_and(|at| clock::now() - at >= LIST_AGAIN);
+                .is_some_and(|at| clock::now() - at >= LISTING_INTERVAL);
         if is_listing_due && !is_first {
-            tree = listing.below(getpid(), except.strangers);
+            tree = listing.descendants_of(getpid(), except.strangers);
         }
         tree.retain(|entry| Some(entry.pid) != except.ally);
         signal_all(&tree, libc::SIGKILL);

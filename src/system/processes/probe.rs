@@ -45,7 +45,7 @@ impl Probe {
         use Signal::{SIGCONT, SIGINT, SIGKILL, SIGSTOP, SIGTERM, SIGUSR1};
 
         // In this order, because a signal is pending before it takes effect.
-        let access = SignalAccess::of(self.pid()).expect("it has not been reaped");
+        let access = SignalAccess::for_pid(self.pid()).expect("it has not been reaped");
         let entry = self.entry();
 
         let is_pending = |signal: Signal| access.has_pending(signal as i32);

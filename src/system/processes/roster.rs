@@ -14,7 +14,7 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{Pid, getpgid, getpid};
 
 use super::signalling::signal_if;
-use super::tree::{Entry, glimpse_other_namespace};
+use super::tree::{Entry, seems_to_span_namespaces};
 use crate::system::signals;
 
 /// The job's first process, and the others as they were last listed. Clones and forked processes
@@ -23,7 +23,7 @@ use crate::system::signals;
 pub(crate) struct Roster(Option<Arc<File>>);
 
 /// The length of a record. The first one is that of the job's first process.
-const RECORD: usize = size_of::<i32>() + size_of::<u64>();
+const RECORD_SIZE: usize = size_of::<i32>() + size_of::<u64>();
 
 impl Roster {
     pub(crate) fn new() -> Self {
@@ -38,7 +38,7 @@ impl Roster {
 
     /// Records the result of a listing. If an earlier listing was longer, its extra records remain.
     pub(crate) fn set_listed(&self, entries: &[Entry]) {
-        self.write(RECORD, entries);
+        self.write(RECORD_SIZE, entries);
     }
 
     /// Kills the job's group and the known processes, in place of the guard. If the job seems to span
@@ -50,7 +50,7 @@ impl Roster {
             Some(leader) => vec![leader.pid, getpid()],
             None => vec![getpid()],
         };
-        if !glimpse_other_namespace(&tops) {
+        if !seems_to_span_namespaces(&tops) {
             self.signal_all(libc::SIGKILL);
         }
     }
@@ -58,7 +58,9 @@ impl Roster {
     fn signal_all(&self, number: i32) {
         let leader = self.read().into_iter().next();
         // The id of the group is reserved for as long as its first process has not been reaped.
-        let group = leader.filter(Record::is_current).map(|leader| leader.pid);
+        let group = leader
+            .filter(RosterRecord::is_current)
+            .map(|leader| leader.pid);
         if let Some(group) = group {
             signals::send(Pid::from_raw(-group.as_raw()), number).ok();
         }
@@ -76,7 +78,7 @@ impl Roster {
     }
 
     fn write(&self, offset: usize, entries: &[Entry]) {
-        let mut bytes = Vec::with_capacity(entries.len() * RECORD);
+        let mut bytes = Vec::with_capacity(entries.len() * RECORD_SIZE);
         for entry in entries {
             bytes.extend(entry.pid.as_raw().to_ne_bytes());
             bytes.extend(entry.started.to_ne_bytes());
@@ -86,7 +88,7 @@ impl Roster {
         }
     }
 
-    fn read(&self) -> Vec<Record> {
+    fn read(&self) -> Vec<RosterRecord> {
         let Some(file) = &self.0 else {
             return Vec::new();
         };
@@ -94,16 +96,19 @@ impl Roster {
         let length = file.metadata().map_or(0, |metadata| metadata.len());
         let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
         file.read_exact_at(&mut bytes, 0).ok();
-        bytes.chunks(RECORD).map_while(Record::parse).collect()
+        bytes
+            .chunks(RECORD_SIZE)
+            .map_while(RosterRecord::parse)
+            .collect()
     }
 }
 
-struct Record {
+struct RosterRecord {
     pid: Pid,
     started: u64,
 }
 
-impl Record {
+impl RosterRecord {
     fn parse(bytes: &[u8]) -> Option<Self> {
         let (pid, started) = bytes.split_first_chunk()?;
         Some(Self {
@@ -130,7 +135,7 @@ mod tests {
         let roster = Roster::new();
         // Without a leader, the first record is all zeros.
         roster.clone().set_listed(&[own, earlier]);
-        let current = Vec::from_iter(roster.read().iter().map(Record::is_current));
+        let current = Vec::from_iter(roster.read().iter().map(RosterRecord::is_current));
         assert_eq!(current, [false, true, false]);
     }
 }

@@ -14,7 +14,7 @@ use nix::libc;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
-use super::tree::{Entry, is_alive, is_same};
+use super::tree::{Entry, is_alive, is_same_process};
 use crate::system::{clock, signals};
 
 /// The processes to terminate or kill.
@@ -33,15 +33,15 @@ pub enum Scope {
 /// Returns the error of pidfd_send_signal(2), except for a process that is gone.
 /// EPERM means that it has changed its user.
 pub fn signal(entry: &Entry, number: i32) -> io::Result<()> {
-    signal_if(entry.pid, number, || is_same(entry))
+    signal_if(entry.pid, number, || is_same_process(entry))
 }
 
 /// Sends a signal if `is_the_one` confirms that the pid still belongs to the right process.
 pub(super) fn signal_if(pid: Pid, number: i32, is_the_one: impl Fn() -> bool) -> io::Result<()> {
-    match pin(pid) {
+    match open_pidfd(pid) {
         Err(Errno::ESRCH) => Ok(()),
         _ if !is_the_one() => Ok(()),
-        Ok(pinned) => send_pinned(&pinned, number),
+        Ok(pinned) => send_by_pidfd(&pinned, number),
         // Kernels before 5.3 have no pidfds, and system call filters forbid them in
         // several ways.
         Err(_) => signals::send(pid, number),
@@ -58,7 +58,7 @@ pub(crate) fn signal_all<'a>(entries: impl IntoIterator<Item = &'a Entry>, numbe
 /// Waits up to `limit` for the end of a process, and returns whether it has ended. A
 /// dead process that is not reaped counts as ended, and so does one that is gone.
 pub fn await_end(pid: Pid, limit: Duration) -> bool {
-    if let Ok(pinned) = pin(pid) {
+    if let Ok(pinned) = open_pidfd(pid) {
         return clock::await_readable(&[pinned.as_fd()], limit) == Ok(true);
     }
 
@@ -71,7 +71,7 @@ pub fn await_end(pid: Pid, limit: Duration) -> bool {
 }
 
 #[expect(unsafe_code, reason = "nix has no pidfds")]
-pub(in crate::system) fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
+pub(in crate::system) fn open_pidfd(pid: Pid) -> Result<OwnedFd, Errno> {
     // SAFETY: pidfd_open takes two numbers and returns a new descriptor, which
     // nobody else owns.
     unsafe {
@@ -82,7 +82,7 @@ pub(in crate::system) fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
 }
 
 #[expect(unsafe_code, reason = "nix has no pidfds")]
-pub(in crate::system) fn send_pinned(pinned: &OwnedFd, number: i32) -> io::Result<()> {
+pub(in crate::system) fn send_by_pidfd(pinned: &OwnedFd, number: i32) -> io::Result<()> {
     let pidfd = pinned.as_raw_fd();
     let info = std::ptr::null::<libc::siginfo_t>();
     // SAFETY: the descriptor is open, and a null pointer for the information

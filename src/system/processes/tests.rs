@@ -72,7 +72,7 @@ fn a_signal_never_reaches_the_heir_of_a_pid() {
     signal_all(&entries, libc::SIGTERM);
 
     assert_eq!(probes.each_ref().map(Probe::signals), ["TERM", "", "TERM"]);
-    assert_eq!(entries.map(|it| it.again().is_some()), [true, false, true]);
+    assert_eq!(entries.map(|it| it.reread().is_some()), [true, false, true]);
 }
 
 #[test]
@@ -80,13 +80,13 @@ fn a_dead_process_is_in_no_listing() {
     let leader = Probe::start(None);
     let (member, other) = (Probe::start(Some(&leader)), Probe::start(None));
     let known = [leader.entry(), member.entry(), other.entry()];
-    assert_eq!(pids(&families(&known)), pids(&known));
+    assert_eq!(pids(&with_descendants(&known)), pids(&known));
     assert_eq!(pids(&members(leader.pid())), pids(&known[..2]));
     assert!(is_alive(leader.pid()) && !await_end(leader.pid(), Duration::ZERO));
 
     kill(&leader);
-    assert!(!is_alive(leader.pid()) && known[0].again().is_none());
-    assert_eq!(pids(&families(&known)), pids(&known[1..]));
+    assert!(!is_alive(leader.pid()) && known[0].reread().is_none());
+    assert_eq!(pids(&with_descendants(&known)), pids(&known[1..]));
     assert_eq!(pids(&members(leader.pid())), [member.pid()]);
 }
 
@@ -99,7 +99,7 @@ fn the_children_of_every_thread_are_found() {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             let other = Probe::start(None);
-            let found = pids(&families(&[parent]));
+            let found = pids(&with_descendants(&[parent]));
             assert!(found.contains(&own.pid()) && found.contains(&other.pid()));
         });
     });
@@ -111,14 +111,14 @@ fn a_group_has_remains_once_its_leader_is_reaped() {
     let [member, zombie] = [(); 2].map(|()| Probe::start(Some(&leader)));
     let group = leader.pid();
     kill(&zombie);
-    assert_eq!(remains(group), []);
+    assert_eq!(remaining_members(group), []);
 
     drop(leader);
-    assert_eq!(pids(&remains(group)), [member.pid()]);
+    assert_eq!(pids(&remaining_members(group)), [member.pid()]);
     assert!(has_living_child(Some(group)));
 
     kill(&member);
-    assert_eq!(remains(group), []);
+    assert_eq!(remaining_members(group), []);
     assert!(!has_living_child(Some(group)) && has_dead_child());
     assert!(await_end(group, LIMIT), "a process that is gone has ended");
 }
@@ -150,7 +150,7 @@ fn each_change_of_a_child_is_reported_once_and_its_end_until_it_is_reaped() {
 #[test]
 fn a_process_shows_which_signals_it_blocks() {
     let probe = Probe::start(None);
-    let access = SignalAccess::of(probe.pid()).expect("it is alive");
+    let access = SignalAccess::for_pid(probe.pid()).expect("it is alive");
     let blocks = [libc::SIGFPE, libc::SIGKILL, libc::SIGUSR1].map(|it| access.blocks(it));
     assert_eq!(blocks, [true, false, true]);
 }

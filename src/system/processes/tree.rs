@@ -48,7 +48,7 @@ impl Entry {
     /// Returns the entry of a child that `/proc` lists below its parent but otherwise
     /// hides. With the mount option `hidepid`, this is a process that has changed its
     /// user or may not be examined. `None` if there is no such process.
-    fn hidden(pid: Pid, parent: Pid) -> Option<Self> {
+    fn for_hidden_child(pid: Pid, parent: Pid) -> Option<Self> {
         Some(Self {
             pid,
             parent,
@@ -102,7 +102,7 @@ impl Entry {
     }
 
     /// Reads the entry again. `None` if the process has ended.
-    pub(crate) fn again(&self) -> Option<Self> {
+    pub(crate) fn reread(&self) -> Option<Self> {
         Self::of(self.pid).filter(|now| now.started == self.started && !now.is_dead())
     }
 
@@ -123,18 +123,18 @@ pub(crate) fn is_alive(pid: Pid) -> bool {
 
 /// Why `/proc` does not show the processes of a job.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum ViewFault {
+pub(crate) enum ProcFault {
     OtherNamespace,
     NotMounted,
 }
 
 /// Checks whether the processes of a job can be found.
-pub(crate) fn check_proc() -> Result<(), ViewFault> {
+pub(crate) fn check_proc() -> Result<(), ProcFault> {
     // A mount from another namespace has other pids (pid_namespaces(7)).
     match fs::read_link("/proc/self") {
         Ok(own) if own.to_str() == Some(&getpid().to_string()) => Ok(()),
-        Ok(_) => Err(ViewFault::OtherNamespace),
-        Err(_) => Err(ViewFault::NotMounted),
+        Ok(_) => Err(ProcFault::OtherNamespace),
+        Err(_) => Err(ProcFault::NotMounted),
     }
 }
 
@@ -145,10 +145,10 @@ pub(crate) fn check_proc() -> Result<(), ViewFault> {
 /// Returns a description of the problem with `/proc`, and a remedy.
 pub fn check_view() -> Result<(), &'static str> {
     check_proc().map_err(|fault| match fault {
-        ViewFault::OtherNamespace => {
+        ProcFault::OtherNamespace => {
             "/proc belongs to another pid namespace; mount it for this one (mount -t proc proc /proc)"
         }
-        ViewFault::NotMounted => "/proc is not mounted (mount -t proc proc /proc)",
+        ProcFault::NotMounted => "/proc is not mounted (mount -t proc proc /proc)",
     })
 }
 
@@ -186,7 +186,7 @@ impl Listing {
 
     /// Returns the living processes below `top`, parents before their children, without those in
     /// `left_out` and their descendants.
-    pub(crate) fn below(&self, top: Pid, left_out: &[Pid]) -> Vec<Entry> {
+    pub(crate) fn descendants_of(&self, top: Pid, left_out: &[Pid]) -> Vec<Entry> {
         if top == getpid() && has_no_children() {
             return Vec::new();
         }
@@ -198,7 +198,7 @@ impl Listing {
             for child in self.entries_of_children(parent, threads) {
                 if seen.insert(child.pid) {
                     found.push(child);
-                    parents.push((child.pid, Threads::of(&child)));
+                    parents.push((child.pid, Threads::from_entry(&child)));
                 }
             }
         }
@@ -218,7 +218,7 @@ impl Listing {
         children
             .into_iter()
             .filter(|child| !(are_own && has_ended(*child)))
-            .filter_map(|child| Entry::of(child).or_else(|| Entry::hidden(child, parent)))
+            .filter_map(|child| Entry::of(child).or_else(|| Entry::for_hidden_child(child, parent)))
             .filter(|entry| entry.parent == parent)
             .collect()
     }
@@ -245,7 +245,7 @@ impl Listing {
     fn scanned_children(&self, parent: Pid) -> impl Iterator<Item = Entry> {
         let by_parent = self.by_parent.get_or_init(|| {
             let mut by_parent: HashMap<Pid, Vec<Entry>> = HashMap::new();
-            for entry in all() {
+            for entry in all_processes() {
                 by_parent.entry(entry.parent).or_default().push(entry);
             }
             by_parent
@@ -262,7 +262,7 @@ enum Threads {
 }
 
 impl Threads {
-    fn of(entry: &Entry) -> Self {
+    fn from_entry(entry: &Entry) -> Self {
         if entry.threads == 1 {
             Self::One
         } else {
@@ -304,14 +304,14 @@ pub(crate) fn is_reboot_job() -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| false);
     /// Five seconds, in the clock ticks of `/proc`.
-    const AT_ONCE: u64 = 500;
+    const REBOOT_WINDOW_TICKS: u64 = 500;
 
     let ancestry: Vec<Entry> = ancestry().collect();
     // Cron forks for each job, so the daemon is the topmost process of that name.
     let Some([child, daemon]) = ancestry.windows(2).rfind(|pair| is_cron(&pair[1])) else {
         return false;
     };
-    child.started.saturating_sub(daemon.started) <= AT_ONCE
+    child.started.saturating_sub(daemon.started) <= REBOOT_WINDOW_TICKS
 }
 
 fn is_cron(entry: &Entry) -> bool {
@@ -320,7 +320,7 @@ fn is_cron(entry: &Entry) -> bool {
 }
 
 /// Returns all processes of the system.
-fn all() -> impl Iterator<Item = Entry> {
+fn all_processes() -> impl Iterator<Item = Entry> {
     let files = fs::read_dir("/proc").into_iter().flatten().flatten();
     // A process may have ended since the directory was read.
     files.filter_map(|file| Entry::of(parse_pid(file.file_name().to_str()?)?))
@@ -336,14 +336,14 @@ pub fn members(group: Pid) -> Vec<Entry> {
 
 /// Returns the living members of a group whose first process has been reaped, wherever they are.
 /// Do not signal them: the group id may have been reused.
-pub(crate) fn remains(group: Pid) -> Vec<Entry> {
+pub(crate) fn remaining_members(group: Pid) -> Vec<Entry> {
     // Fast path: killpg(2) detects an empty group, but counts zombies. A new process can reuse
     // the id only after the group is gone.
     if killpg(group, None) == Err(Errno::ESRCH) || getpgid(Some(group)).is_ok() {
         return Vec::new();
     }
 
-    all()
+    all_processes()
         .filter(|entry| entry.group == group && !entry.is_dead())
         .collect()
 }
@@ -365,7 +365,7 @@ fn namespace(pid: Pid, kind: &str) -> Option<PathBuf> {
 
 /// Returns whether any of `tops` or their nearest descendants is in another pid namespace, or
 /// starts its children in one. The check reads no directory, so it is fast but may miss a process.
-pub(crate) fn glimpse_other_namespace(tops: &[Pid]) -> bool {
+pub(crate) fn seems_to_span_namespaces(tops: &[Pid]) -> bool {
     const LOOKS_MAX: usize = 100;
     let own = namespace(getpid(), "pid");
 
@@ -389,7 +389,7 @@ pub(crate) fn glimpse_other_namespace(tops: &[Pid]) -> bool {
 }
 
 /// Returns the `known` processes that are still alive, and their descendants, without duplicates.
-pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
+pub(crate) fn with_descendants(known: &[Entry]) -> Vec<Entry> {
     let listing = Listing::default();
     let mut found = BTreeMap::new();
     for entry in known {
@@ -397,9 +397,9 @@ pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
             continue;
         }
 
-        let below = listing.below(entry.pid, &[]);
+        let below = listing.descendants_of(entry.pid, &[]);
         // Checked afterwards, to prove that the pid was not reused during the scan.
-        if let Some(head) = entry.again() {
+        if let Some(head) = entry.reread() {
             for descendant in below {
                 found.insert(descendant.pid, descendant);
             }
@@ -413,11 +413,11 @@ pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
 /// without those in `left_out` and their descendants.
 #[must_use]
 pub fn descendants(left_out: &[Pid]) -> Vec<Entry> {
-    Listing::default().below(getpid(), left_out)
+    Listing::default().descendants_of(getpid(), left_out)
 }
 
 /// Returns whether a pid still belongs to the process of this entry.
-pub(super) fn is_same(entry: &Entry) -> bool {
+pub(super) fn is_same_process(entry: &Entry) -> bool {
     match Entry::of(entry.pid) {
         Some(now) => now.started == entry.started,
         None => entry.state == HIDDEN && children(entry.parent).contains(&entry.pid),
@@ -462,8 +462,8 @@ mod tests {
             started: own.started - 1,
             ..own
         };
-        assert!(is_same(&own) && !families(&[own]).is_empty());
-        assert!(!is_same(&earlier) && families(&[earlier]).is_empty());
+        assert!(is_same_process(&own) && !with_descendants(&[own]).is_empty());
+        assert!(!is_same_process(&earlier) && with_descendants(&[earlier]).is_empty());
     }
 
     #[test]
@@ -484,12 +484,12 @@ mod tests {
         );
         assert!(scan.is_complete());
         assert!(
-            scan.below(own.parent, &[])
+            scan.descendants_of(own.parent, &[])
                 .iter()
                 .any(|it| it.pid == own.pid)
         );
         assert!(
-            scan.below(own.parent, &[own.pid])
+            scan.descendants_of(own.parent, &[own.pid])
                 .iter()
                 .all(|it| it.pid != own.pid)
         );

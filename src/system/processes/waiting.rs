@@ -63,7 +63,7 @@ pub(super) fn has_no_children() -> bool {
 
 /// Checks that the kernel accepts each kind of waitid(2) call that this module makes. No child is
 /// affected.
-pub(in crate::system) fn check_questions() -> Result<(), Errno> {
+pub(in crate::system) fn check_waitid_support() -> Result<(), Errno> {
     let own = (libc::P_PID, getpid());
     let own_group = (libc::P_PGID, getpid());
     let questions = [

@@ -6,9 +6,9 @@ use crate::alert::{Alert, Notification};
 use crate::health::{AlertSeverity, Diagnosis};
 use crate::lock::Key;
 use crate::output::Screen;
-use crate::output::text::{moment_in_zone, plain, rfc3339};
+use crate::output::text::{format_time_with_zone, rfc3339, sanitize};
 use crate::system::moment::HostTime;
-use crate::views::status::{paragraph_with, remark};
+use crate::views::status::{diagnosis_paragraph_with, render_remark};
 
 /// The kinds of item, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -58,8 +58,8 @@ impl AlertItem {
             severity,
             key: None,
             diagnosis: None,
-            summary: plain(summary),
-            next_step: step.map(plain),
+            summary: sanitize(summary),
+            next_step: step.map(sanitize),
             output: None,
             command: None,
             next_due: None,
@@ -69,10 +69,12 @@ impl AlertItem {
     }
 
     /// `now` is this host's time of day.
-    pub(super) fn of_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
+    pub(super) fn from_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
         match notification {
-            Notification::Trouble(alert) => Self::of_alert(AlertEvent::Trouble, key, alert, now),
-            Notification::Reminder(alert) => Self::of_alert(AlertEvent::Reminder, key, alert, now),
+            Notification::Trouble(alert) => Self::from_alert(AlertEvent::Trouble, key, alert, now),
+            Notification::Reminder(alert) => {
+                Self::from_alert(AlertEvent::Reminder, key, alert, now)
+            }
             Notification::Recovered {
                 from,
                 success,
@@ -83,7 +85,7 @@ impl AlertItem {
                     _ if *is_service_up => "The service is up again".to_owned(),
                     (Some(by_whom), _) => format!("It was resolved {by_whom}"),
                     (None, Some(run)) => {
-                        let at = moment_in_zone(run.at, now);
+                        let at = format_time_with_zone(run.at, now);
                         format!("It succeeded at {at} on {}", run.host)
                     }
                     (None, None) if from == Notification::RESTARTED => {
@@ -91,9 +93,9 @@ impl AlertItem {
                     }
                     (None, None) => "It no longer needs attention".to_owned(),
                 };
-                Self::of_recovery(key, from, &how)
+                Self::for_recovery(key, from, &how)
             }
-            Notification::Missed(alert) => Self::of_alert(AlertEvent::Missed, key, alert, now),
+            Notification::Missed(alert) => Self::from_alert(AlertEvent::Missed, key, alert, now),
             Notification::Restarted { problem } => {
                 let name = Notification::RESTARTED;
                 let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
@@ -122,13 +124,13 @@ impl AlertItem {
         }
     }
 
-    fn of_alert(event: AlertEvent, key: &Key, alert: &Alert, now: HostTime) -> Self {
+    fn from_alert(event: AlertEvent, key: &Key, alert: &Alert, now: HostTime) -> Self {
         let mut facts = Vec::new();
         if let Some(command) = &alert.command {
             facts.push(("command", command.clone()));
         }
         if let Some(at) = alert.next_due {
-            facts.push(("next due", moment_in_zone(at, now)));
+            facts.push(("next due", format_time_with_zone(at, now)));
         }
 
         let diagnosis = &alert.diagnosis;
@@ -137,17 +139,17 @@ impl AlertItem {
             severity: alert.severity,
             key: Some(key.clone()),
             diagnosis: Some(diagnosis.kind.to_string()),
-            summary: plain(&format!("{key}: {diagnosis}")),
+            summary: sanitize(&format!("{key}: {diagnosis}")),
             next_step: Some(diagnosis.advice()),
             output: alert.output.clone(),
-            command: alert.command.as_deref().map(plain),
+            command: alert.command.as_deref().map(sanitize),
             next_due: alert.next_due.and_then(rfc3339),
             facts,
             details: Some(diagnosis.clone()),
         }
     }
 
-    fn of_recovery(key: &Key, trouble: &str, how: &str) -> Self {
+    fn for_recovery(key: &Key, trouble: &str, how: &str) -> Self {
         let cause = match trouble {
             Notification::RESTARTED => "the interruption",
             diagnosis => diagnosis,
@@ -164,14 +166,14 @@ impl AlertItem {
     /// Returns its paragraph in the message.
     pub(super) fn text(&self, screen: Option<Screen>) -> String {
         let (Some(key), Some(diagnosis)) = (&self.key, &self.details) else {
-            return remark(&self.summary, self.next_step.as_deref(), screen);
+            return render_remark(&self.summary, self.next_step.as_deref(), screen);
         };
 
         let name = match self.event {
             AlertEvent::Reminder => format!("Reminder: {key}"),
             _ => key.to_string(),
         };
-        paragraph_with(&self.facts, &name, diagnosis, self.output.as_ref(), screen)
+        diagnosis_paragraph_with(&self.facts, &name, diagnosis, self.output.as_ref(), screen)
     }
 
     /// Returns a few words for a subject or a list. The sending `host` knows only of its own access to the store.
@@ -184,8 +186,8 @@ impl AlertItem {
             (_, Some(diagnosis)) => diagnosis,
         };
         match &self.key {
-            Some(key) => plain(&format!("{key} {what}")),
-            None => plain(what),
+            Some(key) => sanitize(&format!("{key} {what}")),
+            None => sanitize(what),
         }
     }
 }

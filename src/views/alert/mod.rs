@@ -7,19 +7,19 @@ use std::cmp::Reverse;
 use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
-use crate::alert::{KeyUpdate, Maintenance, Report, StoreDown, StoreUp};
+use crate::alert::{AlertReport, KeyUpdate, Maintenance, StoreDown, StoreUp};
 use crate::health::AlertSeverity;
 use crate::output::Screen;
-use crate::output::text::{moment_in_zone, plain, some_of};
+use crate::output::text::{format_time_with_zone, list_first_names, sanitize};
 use crate::system::moment::HostTime;
 
 /// How many items the text describes in full.
-const DESCRIBED: usize = 20;
+const DESCRIBED_MAX: usize = 20;
 /// The most bytes of text in a batch. Slack cuts a message at 40 000 characters, and escaping can
 /// make a text five times as long.
 const BATCH_BYTES: usize = 8000;
 /// How many items the subject names.
-const NAMED: usize = 3;
+const SUBJECT_ITEMS_MAX: usize = 3;
 
 /// Scripts rely on its JSON fields.
 #[derive(Debug, Serialize)]
@@ -30,28 +30,28 @@ pub(crate) struct Message {
     changes: Vec<AlertItem>,
 }
 
-fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
-    let since = moment_in_zone(up.down_since, now);
+fn store_up_item(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
+    let since = format_time_with_zone(up.down_since, now);
     let mut text = format!("{host} can use the store again; it had been unavailable since {since}");
 
     let mut scheduled = up.jobs.clone();
     scheduled.retain(|job| !up.unscheduled.contains(job));
     if !scheduled.is_empty() {
-        let jobs = some_of(&scheduled);
+        let jobs = list_first_names(&scheduled);
         text += &format!(
             ". The outage held up {jobs}; you will be alerted about missed runs, unless --grace covers them"
         );
     }
     if !up.unscheduled.is_empty() {
-        let jobs = some_of(&up.unscheduled);
+        let jobs = list_first_names(&up.unscheduled);
         text += &format!(". The outage stopped a run of {jobs}");
     }
 
     AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
 }
 
-fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
-    let time = |at| moment_in_zone(at, now);
+fn store_down_item(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
+    let time = |at| format_time_with_zone(at, now);
     let mut problem = format!(
         "{host} cannot use the store (since {} or earlier)",
         time(down.since)
@@ -82,13 +82,13 @@ fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
 
 impl Message {
     /// Returns `None` if there is nothing to report. `now` is this host's time of day.
-    pub(crate) fn of(host: &str, report: &Report<'_>, now: HostTime) -> Option<Self> {
+    pub(crate) fn from_report(host: &str, report: &AlertReport<'_>, now: HostTime) -> Option<Self> {
         let mut items = match report {
-            Report::StoreDown(down) => vec![store_down(down, host, now)],
-            Report::Changes(up, updates) => {
+            AlertReport::StoreDown(down) => vec![store_down_item(down, host, now)],
+            AlertReport::Changes(up, updates) => {
                 let mut items = Vec::new();
                 if let Some(up) = up {
-                    items.push(store_up(up, host, now));
+                    items.push(store_up_item(up, host, now));
                 }
                 items.extend(updates.iter().flat_map(|update| items_of(update, now)));
                 items
@@ -115,7 +115,11 @@ impl Message {
 
 /// Splits updates into batches that each make a short message, in which every item is described.
 /// There is at least one batch. `reserved` is the number of other items in the first message.
-pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize, now: HostTime) -> Vec<&[KeyUpdate]> {
+pub(crate) fn split_into_batches(
+    updates: &[KeyUpdate],
+    reserved: usize,
+    now: HostTime,
+) -> Vec<&[KeyUpdate]> {
     let mut batches = Vec::new();
     let mut first = 0;
     let mut count = reserved;
@@ -124,7 +128,7 @@ pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize, now: HostTime) -> 
     for (index, update) in updates.iter().enumerate() {
         let items = Vec::from_iter(items_of(update, now));
         let own_bytes: usize = items.iter().map(|item| item.text(None).len() + 1).sum();
-        let fits = count + items.len() <= DESCRIBED && bytes + own_bytes <= BATCH_BYTES;
+        let fits = count + items.len() <= DESCRIBED_MAX && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
             batches.push(&updates[first..index]);
             first = index;
@@ -143,20 +147,25 @@ fn items_of(update: &KeyUpdate, now: HostTime) -> impl Iterator<Item = AlertItem
     update
         .notifications
         .iter()
-        .map(move |notification| AlertItem::of_notification(&update.key, notification, now))
+        .map(move |notification| AlertItem::from_notification(&update.key, notification, now))
 }
 
 fn subject(items: &[AlertItem], host: &str) -> String {
-    let mut names = Vec::from_iter(items.iter().take(NAMED).map(|item| item.title(host)));
-    if items.len() > NAMED {
-        names.push(format!("and {} more", items.len() - NAMED));
+    let mut names = Vec::from_iter(
+        items
+            .iter()
+            .take(SUBJECT_ITEMS_MAX)
+            .map(|item| item.title(host)),
+    );
+    if items.len() > SUBJECT_ITEMS_MAX {
+        names.push(format!("and {} more", items.len() - SUBJECT_ITEMS_MAX));
     }
-    plain(&format!("dblock: {}", names.join(", ")))
+    sanitize(&format!("dblock: {}", names.join(", ")))
 }
 
 /// Returns a paragraph for each of the first items, and a line for each of the others.
 fn body(items: &[AlertItem], host: &str, screen: Option<Screen>) -> String {
-    let (described, others) = items.split_at(items.len().min(DESCRIBED));
+    let (described, others) = items.split_at(items.len().min(DESCRIBED_MAX));
     let mut paragraphs = Vec::from_iter(described.iter().map(|item| item.text(screen)));
     if !others.is_empty() {
         paragraphs.push(others.iter().map(|item| item.title(host) + "\n").collect());

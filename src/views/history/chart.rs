@@ -9,11 +9,11 @@ use super::timeline::{Glyph, HistoryChart, Lane};
 use crate::health::Overview;
 use crate::lock::{Grant, millis};
 use crate::output::screen::{
-    Screen, Tone, max_width, quoted, shortened, width, without_colors, wrapped,
+    Screen, Tone, max_width, quote_output_line, shortened, width, without_colors, wrapped,
 };
-use crate::output::text::{dated, zone, zoned};
-use crate::output::{plain, rough};
-use crate::views::status::paragraph;
+use crate::output::text::{format_with_weekday, to_local_zone, zone_name};
+use crate::output::{format_duration, sanitize};
+use crate::views::status::diagnosis_paragraph;
 
 /// Width without a terminal.
 const WIDTH: usize = 100;
@@ -22,39 +22,55 @@ const LANE_MIN: usize = 20;
 /// The totals are left out if they would make a lane narrower than this.
 const LANE_MIN_WITH_TOTALS: usize = 30;
 const TODAY: &str = "today";
-const TOTALS: &str = "  RUNS   BAD  SKIP";
+const TOTALS_HEADER: &str = "  RUNS   BAD  SKIP";
 /// Maximum number of diagnoses, and of keys with failures.
-const LISTED: usize = 5;
+const LISTED_MAX: usize = 5;
 const QUOTED_LINES: usize = 2;
 const QUOTED_WIDTH: usize = 200;
 
 /// Possible distances between two labels on the axis, in minutes.
-const STEPS: [i64; 17] = [
-    1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, DAY, 2880, 10_080, 20_160, 40_320, 161_280,
+const TICK_STEPS_MINUTES: [i64; 17] = [
+    1,
+    2,
+    5,
+    10,
+    15,
+    30,
+    60,
+    120,
+    180,
+    360,
+    720,
+    MINUTES_PER_DAY,
+    2880,
+    10_080,
+    20_160,
+    40_320,
+    161_280,
 ];
-const DAY: i64 = 1440;
+const MINUTES_PER_DAY: i64 = 1440;
 
 /// Returns the list of problems and the chart. `outputs` are the last lines of failed jobs.
-pub(crate) fn chart(
+pub(crate) fn render_chart(
     timeline: &HistoryChart<'_>,
     overview: &Overview,
     outputs: &HashMap<Grant, String>,
     screen: Option<Screen>,
 ) -> String {
-    let mut problems = diagnoses(overview, outputs, screen);
-    let mut failures = Failures::of(timeline);
+    let mut problems = render_diagnoses(overview, outputs, screen);
+    let mut failures = Failures::per_key(timeline);
     // A diagnosis that quotes the job's output has already reported its failures.
     failures.retain(|failures| {
         let diagnosis = overview.diagnoses.get(&failures.last.grant.key);
         diagnosis.is_none_or(|diagnosis| !diagnosis.kind.policy().quotes_output)
     });
-    for Failures { last, sentence, .. } in failures.iter().take(LISTED) {
+    for Failures { last, sentence, .. } in failures.iter().take(LISTED_MAX) {
         let line = format!("{}: {sentence}", last.grant.key);
-        problems += &item(Glyph::Failed, &line, outputs.get(&last.grant), screen);
+        problems += &render_item(Glyph::Failed, &line, outputs.get(&last.grant), screen);
     }
-    problems += &more(failures.len(), "dblock history --failed");
+    problems += &overflow_line(failures.len(), "dblock history --failed");
 
-    let lanes = lanes(timeline, screen);
+    let lanes = render_lanes(timeline, screen);
     // Includes the blank line and the next prompt.
     let height = problems.lines().count() + lanes.lines().count() + 2;
     match screen {
@@ -65,13 +81,13 @@ pub(crate) fn chart(
     }
 }
 
-fn diagnoses(
+fn render_diagnoses(
     overview: &Overview,
     outputs: &HashMap<Grant, String>,
     screen: Option<Screen>,
 ) -> String {
     let mut text = String::new();
-    for (key, diagnosis) in overview.troubles().into_iter().take(LISTED) {
+    for (key, diagnosis) in overview.troubles().into_iter().take(LISTED_MAX) {
         let output = if diagnosis.kind.policy().quotes_output {
             outputs
                 .iter()
@@ -80,23 +96,28 @@ fn diagnoses(
         } else {
             None
         };
-        text += &paragraph(key, diagnosis, output, screen);
+        text += &diagnosis_paragraph(key, diagnosis, output, screen);
     }
-    text + &more(overview.diagnoses.len(), "dblock status")
+    text + &overflow_line(overview.diagnoses.len(), "dblock status")
 }
 
 /// Returns a list item, wrapped to the screen, with the end of a job's output below it.
-fn item(glyph: Glyph, line: &str, output: Option<&String>, screen: Option<Screen>) -> String {
+fn render_item(
+    glyph: Glyph,
+    line: &str,
+    output: Option<&String>,
+    screen: Option<Screen>,
+) -> String {
     let room = max_width(screen).saturating_sub(2);
-    let lines = wrapped(&plain(line), room, 2).join("\n  ");
-    let mut text = format!("{} {lines}\n", symbols(glyph, 1, screen));
+    let lines = wrapped(&sanitize(line), room, 2).join("\n  ");
+    let mut text = format!("{} {lines}\n", painted_symbols(glyph, 1, screen));
     for line in last_lines(output, QUOTED_LINES) {
-        text += &quoted(&shortened(&line, QUOTED_WIDTH), 2, screen);
+        text += &quote_output_line(&shortened(&line, QUOTED_WIDTH), 2, screen);
     }
     text
 }
 
-fn symbols(glyph: Glyph, count: usize, screen: Option<Screen>) -> String {
+fn painted_symbols(glyph: Glyph, count: usize, screen: Option<Screen>) -> String {
     let style = glyph.style();
     style.tone.paint(&style.symbol.repeat(count), screen)
 }
@@ -105,61 +126,70 @@ fn symbols(glyph: Glyph, count: usize, screen: Option<Screen>) -> String {
 pub(super) fn last_lines(output: Option<&String>, count: usize) -> Vec<String> {
     let lines = output.map_or("", |output| output.trim_end()).lines();
     let earlier = lines.clone().count().saturating_sub(count);
-    lines.skip(earlier).map(plain).collect()
+    lines.skip(earlier).map(sanitize).collect()
 }
 
-fn more(count: usize, command: &str) -> String {
-    match count.saturating_sub(LISTED) {
+fn overflow_line(count: usize, command: &str) -> String {
+    match count.saturating_sub(LISTED_MAX) {
         0 => String::new(),
         more => format!("  and {more} more: {command}\n"),
     }
 }
 
 /// Returns the chart, with times in the reader's zone.
-fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
-    let Some(widest) = timeline.lanes.keys().map(|name| width(&plain(name))).max() else {
+fn render_lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
+    let Some(widest) = timeline
+        .lanes
+        .keys()
+        .map(|name| width(&sanitize(name)))
+        .max()
+    else {
         return "nothing is recorded\n".to_owned();
     };
 
     let full = screen.map_or(WIDTH, |screen| screen.width);
     let margin = widest.min(full / 3) + 2;
     let room = full.saturating_sub(margin);
-    let has_totals = room >= LANE_MIN_WITH_TOTALS + TOTALS.len();
-    let totals = if has_totals { TOTALS } else { "" };
+    let has_totals = room >= LANE_MIN_WITH_TOTALS + TOTALS_HEADER.len();
+    let totals = if has_totals { TOTALS_HEADER } else { "" };
     let columns = (room - totals.len()).max(LANE_MIN);
 
     let to = timeline.to;
-    let length = rough(millis(timeline.length()));
-    let end = format!("{} {} ({length})", dated(to), zone(to));
-    let [labels, dates] = axis(timeline, columns);
+    let length = format_duration(millis(timeline.span_millis()));
+    let end = format!("{} {} ({length})", format_with_weekday(to), zone_name(to));
+    let [labels, dates] = axis_lines(timeline, columns);
     let axis: String = [dates, labels + totals]
         .iter()
         .filter(|line| !line.trim().is_empty())
         .map(|line| format!("{:margin$}{}\n", "", line.trim_end()))
         .collect();
-    let mut text = joined(&[dated(timeline.from) + " to", end], " ", full) + &axis;
+    let mut text = join_or_stack(
+        &[format_with_weekday(timeline.from) + " to", end],
+        " ",
+        full,
+    ) + &axis;
 
     let mut used_glyphs = Vec::new();
-    for (name, lane) in timeline.ordered() {
-        let name = shortened(&plain(name), margin - 2);
+    for (name, lane) in timeline.ordered_lanes() {
+        let name = shortened(&sanitize(name), margin - 2);
         let tone = if lane.trouble.is_some() {
             Tone::Bad
         } else {
             Tone::Good
         };
         let mut line = tone.paint_line(&name, screen) + &" ".repeat(margin - width(&name));
-        for run in cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
+        for run in lane_cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
             match run[0] {
                 Some(glyph) => {
                     used_glyphs.push(glyph);
-                    line += &symbols(glyph, run.len(), screen);
+                    line += &painted_symbols(glyph, run.len(), screen);
                 }
                 None => line += &" ".repeat(run.len()),
             }
         }
         if has_totals {
             let bad = lane.count(Glyph::Failed) + lane.count(Glyph::Broken);
-            line += &format!("{:>6}{bad:>6}{:>6}", lane.bars.len(), lane.skipped());
+            line += &format!("{:>6}{bad:>6}{:>6}", lane.bars.len(), lane.skip_count());
         }
         text += line.trim_end();
         text += "\n";
@@ -181,20 +211,26 @@ fn legend(used: &[Glyph], room: usize, screen: Option<Screen>) -> String {
         .into_iter()
         .chain([Glyph::Missed, Glyph::Skipped])
         .filter(|glyph| used.contains(glyph))
-        .map(|glyph| format!("{} {}", symbols(glyph, 1, screen), glyph.style().name))
+        .map(|glyph| {
+            format!(
+                "{} {}",
+                painted_symbols(glyph, 1, screen),
+                glyph.style().name
+            )
+        })
         .collect();
-    joined(&entries, "   ", room)
+    join_or_stack(&entries, "   ", room)
 }
 
 /// Joins parts on one line if they fit, and otherwise gives each its own.
-fn joined(parts: &[String], separator: &str, room: usize) -> String {
+fn join_or_stack(parts: &[String], separator: &str, room: usize) -> String {
     let fits = width(&without_colors(&parts.join(separator))) <= room;
     parts.join(if fits { separator } else { "\n" }) + "\n"
 }
 
-fn cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Glyph>> {
+fn lane_cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Glyph>> {
     let edge = |column: usize| {
-        let offset = i128::from(timeline.length()) * column as i128 / columns as i128;
+        let offset = i128::from(timeline.span_millis()) * column as i128 / columns as i128;
         // The last column includes the present moment.
         timeline.from + offset as i64 + i64::from(column == columns)
     };
@@ -204,12 +240,12 @@ fn cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Op
 }
 
 /// Returns the line with the weekdays or times, and the line with the dates.
-fn axis(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
+fn axis_lines(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
     let mut labels = String::new();
     let mut dates = String::new();
-    for AxisTick { at, label, date } in ticks(timeline, columns) {
+    for AxisTick { at, label, date } in axis_ticks(timeline, columns) {
         let offset = i128::from(at - timeline.from);
-        let place = (offset * columns as i128 / i128::from(timeline.length())) as usize;
+        let place = (offset * columns as i128 / i128::from(timeline.span_millis())) as usize;
         let is_free = |line: &str| line.is_empty() || line.len() < place;
         if !is_free(&labels) || place >= columns {
             continue;
@@ -256,7 +292,7 @@ pub(super) struct AxisTick {
 }
 
 /// Returns the ticks for an axis of this width.
-pub(super) fn ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick> {
+pub(super) fn axis_ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick> {
     let step = minutes_between_ticks(timeline, columns);
 
     let mut ticks = Vec::new();
@@ -264,8 +300,8 @@ pub(super) fn ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick
     while let Some(day) = next
         && day.timestamp().as_millisecond() <= timeline.to
     {
-        next = day.checked_add((step / DAY).max(1).days()).ok();
-        for minute in (0..DAY).step_by(step as usize) {
+        next = day.checked_add((step / MINUTES_PER_DAY).max(1).days()).ok();
+        for minute in (0..MINUTES_PER_DAY).step_by(step as usize) {
             let time = day.saturating_add(minute.minutes());
             let at = time.timestamp().as_millisecond();
             let is_before_next = next.as_ref().is_some_and(|next| time < *next);
@@ -287,21 +323,21 @@ pub(super) fn ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick
 
 /// Returns the shortest of [`STEPS`] that leaves room for the labels, or else the longest.
 fn minutes_between_ticks(timeline: &HistoryChart<'_>, columns: usize) -> i64 {
-    let minutes = timeline.length() / 60_000;
-    for step in STEPS {
+    let minutes = timeline.span_millis() / 60_000;
+    for step in TICK_STEPS_MINUTES {
         // Single days may be closer together, so that a week shows all of its names.
-        let spacing = if step == DAY { 5 } else { 10 };
+        let spacing = if step == MINUTES_PER_DAY { 5 } else { 10 };
         if minutes * spacing <= step * columns as i64 {
             return step;
         }
     }
 
-    let [.., longest] = STEPS;
+    let [.., longest] = TICK_STEPS_MINUTES;
     longest
 }
 
 fn start_of_day(at: i64) -> Option<ZonedDateTime> {
-    zoned(at)?.start_of_day().ok()
+    to_local_zone(at)?.start_of_day().ok()
 }
 
 #[cfg(test)]
@@ -325,7 +361,7 @@ mod tests {
     fn a_day_that_has_just_begun_is_labelled() {
         let midnight = start_of_day(1_800_000_000_000).expect("a day");
         let to = midnight.timestamp().as_millisecond() + 2 * HOUR;
-        let [labels, dates] = axis(&timeline(to - 7 * 24 * HOUR, to), 42);
+        let [labels, dates] = axis_lines(&timeline(to - 7 * 24 * HOUR, to), 42);
         assert!(
             labels.ends_with('|') && dates.ends_with(" today"),
             "{dates}\n{labels}"
@@ -347,7 +383,7 @@ mod tests {
             for columns in [20, 60, 200] {
                 let begin = 1_790_000_123_456;
                 let timeline = timeline(begin, begin + length);
-                let ticks = ticks(&timeline, columns);
+                let ticks = axis_ticks(&timeline, columns);
                 assert!(
                     ticks.len() <= columns / 5 + 2,
                     "{length} {columns}: {ticks:?}"
@@ -358,7 +394,7 @@ mod tests {
                     assert!((begin..=begin + length).contains(moment));
                 }
                 assert_eq!(
-                    axis(&timeline, columns).map(|line| line.len()),
+                    axis_lines(&timeline, columns).map(|line| line.len()),
                     [columns; 2]
                 );
             }
@@ -369,7 +405,7 @@ mod tests {
     fn a_week_has_its_weekdays_and_dates() {
         let monday = start_of_day(1_797_847_200_000).expect("a day");
         let from = monday.timestamp().as_millisecond();
-        let [labels, dates] = axis(&timeline(from, from + 7 * 24 * HOUR), 42);
+        let [labels, dates] = axis_lines(&timeline(from, from + 7 * 24 * HOUR), 42);
         assert!(labels.contains("|Tue  |Wed  |Thu  |Fri  |Sat"), "{labels}");
         assert_eq!(dates.find("12-22"), labels.find("|Tue"), "{dates}");
     }
@@ -385,7 +421,7 @@ mod tests {
                 height,
                 color: false,
             };
-            chart(&timeline, &Overview::default(), &outputs, Some(screen))
+            render_chart(&timeline, &Overview::default(), &outputs, Some(screen))
         };
         assert!(drawn(24).starts_with("x k: failed 2 times since "));
         assert!(drawn(6).ends_with("(timeout)\n  | b\n  | c d\n"));
@@ -408,7 +444,7 @@ mod tests {
             .diagnoses
             .insert(runs[0].grant.key.clone(), diagnosis);
         let outputs = HashMap::from([(runs[0].grant.clone(), "why".to_owned())]);
-        let text = chart(&timeline, &overview, &outputs, None);
+        let text = render_chart(&timeline, &overview, &outputs, None);
         let start = "k: FAILING. Again
             | why
   do now    dblock run
@@ -416,7 +452,7 @@ mod tests {
 
 ";
         assert!(text.starts_with(start), "{text}");
-        let page = crate::views::history::page(&timeline, &[], &overview, &HashMap::new());
+        let page = crate::views::history::render_page(&timeline, &[], &overview, &HashMap::new());
         let first = page.split("<h2").nth(1).expect("a section");
         assert!(first.contains("<code>dblock run</code>"), "{first}");
     }
@@ -445,7 +481,7 @@ mod tests {
                     height: 24,
                     color,
                 };
-                lanes(&timeline, Some(screen))
+                render_lanes(&timeline, Some(screen))
             };
             let (bare, colored) = (drawn(false), drawn(true));
             assert_ne!(bare, colored);
@@ -477,7 +513,7 @@ mod tests {
                 height: 24,
                 color: false,
             });
-            let text = lanes(&timeline, screen);
+            let text = render_lanes(&timeline, screen);
             assert!(text.lines().all(|line| width(line) <= columns), "{text}");
             let lane = text.lines().find(|line| line.starts_with("a key"));
             let lane = lane.expect("the lane is there");

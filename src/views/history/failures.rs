@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use super::timeline::{Bar, HistoryChart};
 use crate::lock::{Ending, Entry, Key};
-use crate::output::plain;
-use crate::output::text::moment;
+use crate::output::sanitize;
+use crate::output::text::format_time;
 use crate::system::signals;
-use crate::views::endings::outcome;
+use crate::views::endings::outcome_label;
 
 /// A summary of one key's failed leases.
 pub(super) struct Failures<'a> {
@@ -21,11 +21,11 @@ pub(super) struct Failures<'a> {
 
 impl<'a> Failures<'a> {
     /// Returns the failures of each key: ongoing ones first, then the most recent.
-    pub(super) fn of(timeline: &HistoryChart<'a>) -> Vec<Self> {
+    pub(super) fn per_key(timeline: &HistoryChart<'a>) -> Vec<Self> {
         let mut keys: BTreeMap<&Key, Vec<&Entry>> = BTreeMap::new();
         let leases = timeline
             .bars()
-            .filter(|bar| !bar.is_excused())
+            .filter(|bar| !bar.is_stopped_service())
             .filter_map(Bar::entry);
         for entry in leases.chain(timeline.ends_of_failures.iter().copied()) {
             keys.entry(&entry.grant.key).or_default().push(entry);
@@ -33,23 +33,26 @@ impl<'a> Failures<'a> {
 
         let mut all: Vec<Self> = keys
             .into_values()
-            .filter_map(|runs| Self::among(runs, timeline.to))
+            .filter_map(|runs| Self::from_runs(runs, timeline.to))
             .collect();
         all.sort_by_key(|failures| (failures.recovered, Reverse(failures.last.ended_at)));
         all
     }
 
-    fn among(mut runs: Vec<&'a Entry>, now: i64) -> Option<Self> {
+    fn from_runs(mut runs: Vec<&'a Entry>, now: i64) -> Option<Self> {
         runs.sort_by_key(|run| run.ended_at);
-        let (bad, good): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.failed());
+        let (bad, good): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.is_failure());
         let first = *bad.first()?;
         let last = *bad.last()?;
 
-        let since = moment(first.ended_at?, now);
-        let how = cause(last);
+        let since = format_time(first.ended_at?, now);
+        let how = failure_cause(last);
         let mut sentence = match bad.len() {
-            1 => format!("failed {since} on {} ({how})", plain(&last.claimant.host)),
-            count if bad.iter().all(|run| cause(run) == how) => {
+            1 => format!(
+                "failed {since} on {} ({how})",
+                sanitize(&last.claimant.host)
+            ),
+            count if bad.iter().all(|run| failure_cause(run) == how) => {
                 format!("failed {count} times since {since} ({how})")
             }
             count => format!("failed {count} times since {since} (last: {how})"),
@@ -59,9 +62,13 @@ impl<'a> Failures<'a> {
         let command = later.clone().find(|entry| entry.is_by_operator());
         let success = later.find(|run| run.succeeded());
         if let Some(success) = success {
-            sentence += &format!("; ok since {}", moment(success.ended_at?, now));
+            sentence += &format!("; ok since {}", format_time(success.ended_at?, now));
         } else if let Some(command) = command {
-            sentence += &format!("; {} {}", outcome(command), moment(command.ended_at?, now));
+            sentence += &format!(
+                "; {} {}",
+                outcome_label(command),
+                format_time(command.ended_at?, now)
+            );
         }
 
         Some(Self {
@@ -72,11 +79,11 @@ impl<'a> Failures<'a> {
     }
 }
 
-fn cause(entry: &Entry) -> String {
+fn failure_cause(entry: &Entry) -> String {
     match (entry.ending, entry.status, entry.signal) {
         (Ending::Exited, Some(status), _) => format!("exit {status}"),
         (Ending::Signaled | Ending::Interrupted, _, Some(signal)) => signals::name(signal),
-        _ => outcome(entry),
+        _ => outcome_label(entry),
     }
 }
 
@@ -102,10 +109,10 @@ mod tests {
             status: Some(status),
             ..entry(key, host, 0, hour * HOUR, Ending::Exited)
         });
-        let at = |hour| moment(hour * HOUR, 48 * HOUR);
+        let at = |hour| format_time(hour * HOUR, 48 * HOUR);
         for grouping in [LanesArg::Key, LanesArg::Host] {
             let timeline = HistoryChart::new(&runs, &[], &[], grouping, 48 * HOUR, None);
-            let all = Failures::of(&timeline).into_iter();
+            let all = Failures::per_key(&timeline).into_iter();
             assert_eq!(
                 all.map(|failures| failures.sentence).collect::<Vec<_>>(),
                 [

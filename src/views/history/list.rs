@@ -4,21 +4,21 @@ use super::timeline::Glyph;
 use crate::health::Overview;
 use crate::lock::{Cause, Claimant, Ending, Entry, Key, Kind, Skips, State};
 use crate::masking::shown_command;
-use crate::output::screen::{Screen, Tone, max_width, quoted, width, wrapped};
-use crate::output::sentences::{at_host, note};
-use crate::output::table::{WHOLE, column, table};
-use crate::output::text::{local, moment, plain, rough};
+use crate::output::screen::{Screen, Tone, max_width, quote_output_line, width, wrapped};
+use crate::output::sentences::{note_suffix, user_at_host};
+use crate::output::table::{KEEP_WHOLE, column, table};
+use crate::output::text::{format_duration, format_full_time, format_time, sanitize};
 use crate::system::clock;
 use crate::system::moment::HostTime;
-use crate::views::endings::{outcome, reason, restart, stop};
+use crate::views::endings::{outcome_label, reason_without_key, restart_remark, stop_remark};
 use crate::views::json::Details;
-use crate::views::status::{headline, last_success};
+use crate::views::status::{describe_last_success, headline};
 
 /// Returns the table of `history`.
 pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String {
     let mut table = HistoryTable::new(screen);
-    table.measure(entries);
-    table.page(entries, &Details::default()) + table.end()
+    table.widen_columns(entries);
+    table.render_page(entries, &Details::default()) + table.closing_text()
 }
 
 /// The table of `history`, a page at a time. Pages line up if all were measured first.
@@ -31,8 +31,8 @@ pub(crate) struct HistoryTable {
 }
 
 impl HistoryTable {
-    const SLOT: usize = 2;
-    const NOTE: usize = 8;
+    const SLOT_COLUMN: usize = 2;
+    const NOTE_COLUMN: usize = 8;
     /// Lines of output that a terminal shows for each failure but the latest.
     const EARLIER_LINES: usize = 3;
 
@@ -46,7 +46,7 @@ impl HistoryTable {
     }
 
     fn cells(&self, entry: &Entry) -> [String; 9] {
-        let has_slots = entry.grant.slot > 0 || !self.widest[Self::SLOT].is_empty();
+        let has_slots = entry.grant.slot > 0 || !self.widest[Self::SLOT_COLUMN].is_empty();
         let slot = if !has_slots {
             String::new()
         } else if entry.grant.is_shared() {
@@ -55,7 +55,7 @@ impl HistoryTable {
             entry.grant.slot.to_string()
         };
         let ended = match entry.ended_at {
-            Some(at) => moment(at, self.now),
+            Some(at) => format_time(at, self.now),
             None => "?".to_owned(),
         };
 
@@ -64,11 +64,11 @@ impl HistoryTable {
             entry.grant.key.to_string(),
             slot,
             self.holder_cell(entry),
-            entry.waited.map_or_else(|| "?".to_owned(), rough),
-            rough(entry.held),
-            outcome(entry),
-            command(entry.kind, &entry.claimant),
-            remark(entry).unwrap_or_default(),
+            entry.waited.map_or_else(|| "?".to_owned(), format_duration),
+            format_duration(entry.held),
+            outcome_label(entry),
+            command_cell(entry.kind, &entry.claimant),
+            reason_or_note(entry).unwrap_or_default(),
         ]
     }
 
@@ -76,12 +76,12 @@ impl HistoryTable {
     /// domain, because the host and the pid are what leads to a process.
     fn holder_cell(&self, entry: &Entry) -> String {
         let room = max_width(self.screen) / 8 * 3;
-        let whole = holder(entry.kind, &entry.claimant);
+        let whole = format_holder(entry.kind, &entry.claimant);
         if width(&whole) <= room {
             return whole;
         }
 
-        let host = plain(&entry.claimant.host);
+        let host = sanitize(&entry.claimant.host);
         let pid = match entry.kind {
             Kind::Run => format!(":{}", entry.claimant.pid),
             Kind::Acquire | Kind::Block => String::new(),
@@ -93,10 +93,15 @@ impl HistoryTable {
     }
 
     /// Widens the columns to fit these entries.
-    pub(crate) fn measure(&mut self, entries: &[Entry]) {
+    pub(crate) fn widen_columns(&mut self, entries: &[Entry]) {
         let mut widths = self.widest.each_ref().map(|cell| width(cell));
         for entry in entries {
-            for (column, cell) in self.cells(entry).iter().map(|cell| plain(cell)).enumerate() {
+            for (column, cell) in self
+                .cells(entry)
+                .iter()
+                .map(|cell| sanitize(cell))
+                .enumerate()
+            {
                 if width(&cell) > widths[column] {
                     widths[column] = width(&cell);
                     self.widest[column] = cell;
@@ -106,13 +111,13 @@ impl HistoryTable {
     }
 
     /// Returns the next rows, each with the output of its job below it.
-    pub(crate) fn page(&mut self, entries: &[Entry], details: &Details) -> String {
+    pub(crate) fn render_page(&mut self, entries: &[Entry], details: &Details) -> String {
         let outputs = &details.outputs;
         let columns = [
-            column("ENDED", 16, 0).in_zone(self.now),
+            column("ENDED", 16, 0).with_zone_in_header(self.now),
             column("KEY", 12, 0),
             column("SLOT", 4, 5),
-            column("HOLDER", WHOLE, 2),
+            column("HOLDER", KEEP_WHOLE, 2),
             column("WAITED", 6, 6),
             column("HELD", 6, 0),
             column("OUTCOME", 10, 0).painted(),
@@ -141,13 +146,14 @@ impl HistoryTable {
         for (entry, line) in entries.iter().zip(lines) {
             text += line;
             if self.screen.is_some() {
-                for event in events(entry, details).chain(operator_and_reason(entry)) {
-                    let parts = wrapped(&plain(&format!("  {event}")), max_width(self.screen), 2);
+                for event in event_remarks(entry, details).chain(operator_and_reason(entry)) {
+                    let parts =
+                        wrapped(&sanitize(&format!("  {event}")), max_width(self.screen), 2);
                     text += &(parts.join("\n") + "\n");
                 }
             }
             if let Some(output) = outputs.get(&entry.grant) {
-                text += &self.quote(output, Some(entry) == latest);
+                text += &self.quote_output(output, Some(entry) == latest);
             }
         }
         text
@@ -158,31 +164,33 @@ impl HistoryTable {
         // A script expects one line for each entry, so its events go into the last column. A narrow
         // screen has no such column, so a terminal shows them below the row.
         if self.screen.is_none() {
-            let notes = remark(entry).into_iter().chain(events(entry, details));
-            cells[Self::NOTE] = Vec::from_iter(notes).join("; ");
+            let notes = reason_or_note(entry)
+                .into_iter()
+                .chain(event_remarks(entry, details));
+            cells[Self::NOTE_COLUMN] = Vec::from_iter(notes).join("; ");
         }
-        (cells, Glyph::of(entry).style().tone)
+        (cells, Glyph::from_entry(entry).style().tone)
     }
 
     /// Returns the output of a job. On a terminal, only the latest output is shown in full, and
     /// earlier ones are cut to their last lines.
-    fn quote(&self, output: &str, is_latest: bool) -> String {
+    fn quote_output(&self, output: &str, is_latest: bool) -> String {
         let is_whole = is_latest || self.screen.is_none();
         let surplus = output.lines().count().saturating_sub(Self::EARLIER_LINES);
         let omitted = if is_whole { 0 } else { surplus };
 
         let mut text = String::new();
         if omitted > 0 {
-            text += &quoted("…", 2, self.screen);
+            text += &quote_output_line("…", 2, self.screen);
         }
         for line in output.lines().skip(omitted) {
-            text += &quoted(line, 2, self.screen);
+            text += &quote_output_line(line, 2, self.screen);
         }
         text
     }
 
     /// Returns the text after the last page.
-    pub(crate) fn end(self) -> &'static str {
+    pub(crate) fn closing_text(self) -> &'static str {
         if self.begun {
             ""
         } else {
@@ -195,33 +203,34 @@ impl HistoryTable {
 fn operator_and_reason(entry: &Entry) -> Option<String> {
     // Such an entry is the run's own, and has the operator in its reason.
     if entry.ending == Ending::Revoked {
-        return reason(entry);
+        return reason_without_key(entry);
     }
 
-    let who = at_host(&entry.claimant);
-    if let Some(why) = entry.why_resolved() {
+    let who = user_at_host(&entry.claimant);
+    if let Some(why) = entry.resolution_reason() {
         return Some(format!("by {who}: {why}"));
     }
 
     // A bare "unblocked" or "retired" is already in the row.
-    let repeats_the_row = entry.reason == Some(outcome(entry)) && entry.claimant.note.is_none();
+    let repeats_the_row =
+        entry.reason == Some(outcome_label(entry)) && entry.claimant.note.is_none();
     if repeats_the_row || !entry.is_by_operator() {
         return None;
     }
 
     let reason = entry.reason.as_ref()?;
-    Some(format!("{reason} by {who}{}", note(&entry.claimant)))
+    Some(format!("{reason} by {who}{}", note_suffix(&entry.claimant)))
 }
 
 /// Returns what has happened to a run that its entry does not show.
-fn events(entry: &Entry, details: &Details) -> impl Iterator<Item = String> {
+fn event_remarks(entry: &Entry, details: &Details) -> impl Iterator<Item = String> {
     let context = details.contexts.get(&entry.grant);
-    let restarted = context.and_then(|context| restart(&context.details));
-    let stopped = context.and_then(|context| stop(&context.details));
+    let restarted = context.and_then(|context| restart_remark(&context.details));
+    let stopped = context.and_then(|context| stop_remark(&context.details));
     restarted.into_iter().chain(stopped)
 }
 
-pub(super) fn command(kind: Kind, who: &Claimant) -> String {
+pub(super) fn command_cell(kind: Kind, who: &Claimant) -> String {
     match kind {
         Kind::Run => shown_command(&who.command),
         Kind::Acquire => "(dblock acquire)".to_owned(),
@@ -237,7 +246,7 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
 
     let now = clock::host_time();
     let columns = [
-        column("HOUR", 16, 0).in_zone(now),
+        column("HOUR", 16, 0).with_zone_in_header(now),
         column("KEY", 12, 0),
         column("SKIPPED", 7, 0),
         column("BECAUSE", 9, 1),
@@ -245,11 +254,11 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
     ];
     let rows = skips.iter().map(|hour| {
         let cells = [
-            moment(hour.hour, now),
+            format_time(hour.hour, now),
             hour.key.to_string(),
             hour.count.to_string(),
             cause_text(hour.cause).to_owned(),
-            moment(hour.last_at, now),
+            format_time(hour.last_at, now),
         ];
         (cells, Tone::Good)
     });
@@ -268,25 +277,25 @@ pub(super) fn cause_text(cause: Cause) -> &'static str {
 
 /// Returns a line of `history --follow`.
 pub(crate) fn history_line(entry: &Entry) -> String {
-    let note = match remark(entry) {
+    let note = match reason_or_note(entry) {
         Some(note) => format!(" ({note})"),
         None => String::new(),
     };
     let line = format!(
         "{} \"{}\" of {}: {} after {}{note}",
-        local(entry.ended_at),
+        format_full_time(entry.ended_at),
         entry.grant.key,
-        holder(entry.kind, &entry.claimant),
-        outcome(entry),
-        rough(entry.held),
+        format_holder(entry.kind, &entry.claimant),
+        outcome_label(entry),
+        format_duration(entry.held),
     );
-    plain(&line) + "\n"
+    sanitize(&line) + "\n"
 }
 
 /// Returns why the lease ended, or else the holder's note.
-pub(super) fn remark(entry: &Entry) -> Option<String> {
-    match reason(entry) {
-        Some(what) if entry.kind == Kind::Block => Some(what + &note(&entry.claimant)),
+pub(super) fn reason_or_note(entry: &Entry) -> Option<String> {
+    match reason_without_key(entry) {
+        Some(what) if entry.kind == Kind::Block => Some(what + &note_suffix(&entry.claimant)),
         Some(reason) => Some(reason),
         None => entry.claimant.note.clone(),
     }
@@ -294,14 +303,16 @@ pub(super) fn remark(entry: &Entry) -> Option<String> {
 
 /// Describes what keeps a key busy now, and how many attempts were skipped since its
 /// last grant. Returns `None` if there is nothing to report.
-pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
+pub(crate) fn describe_current_state(key: &Key, overview: &Overview) -> Option<String> {
     let rows = overview.rows.iter().filter(|row| row.grant.key == *key);
     let more = rows.clone().count().saturating_sub(1);
     let skipped = overview.skips.get(key).copied().unwrap_or(0);
 
     let main_row = rows.max_by_key(|row| (row.state == State::Blocked, row.held));
     let mut text = match main_row {
-        Some(row) if row.state == State::Blocked => headline(row, overview) + &note(&row.claimant),
+        Some(row) if row.state == State::Blocked => {
+            headline(row, overview) + &note_suffix(&row.claimant)
+        }
         Some(row) => headline(row, overview),
         None => {
             let overdue = overview
@@ -310,7 +321,9 @@ pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
                 .find(|schedule| schedule.job.key() == key)
                 .filter(|schedule| schedule.job.is_overdue());
             match overdue {
-                Some(schedule) => format!("overdue; {}", last_success(schedule, overview.now)),
+                Some(schedule) => {
+                    format!("overdue; {}", describe_last_success(schedule, overview.now))
+                }
                 None if skipped == 0 => return None,
                 None => "free".to_owned(),
             }
@@ -325,15 +338,15 @@ pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
         1 => text += "; 1 attempt skipped since the last grant",
         many => text += &format!("; {many} attempts skipped since the last grant"),
     }
-    Some(plain(&text))
+    Some(sanitize(&text))
 }
 
 /// Returns a holder as `user@host:pid`.
-pub(super) fn holder(kind: Kind, who: &Claimant) -> String {
-    plain(&match kind {
-        Kind::Run => format!("{}:{}", at_host(who), who.pid),
+pub(super) fn format_holder(kind: Kind, who: &Claimant) -> String {
+    sanitize(&match kind {
+        Kind::Run => format!("{}:{}", user_at_host(who), who.pid),
         // The process that took the lease exited long ago, so its pid is left out.
-        Kind::Acquire | Kind::Block => at_host(who),
+        Kind::Acquire | Kind::Block => user_at_host(who),
     })
 }
 

@@ -6,7 +6,9 @@ mod list;
 mod page;
 mod timeline;
 
-pub(crate) use chart::chart;
-pub(crate) use list::{HistoryTable, current_state, history_line, history_table, skips_table};
-pub(crate) use page::{page, quoted};
+pub(crate) use chart::render_chart;
+pub(crate) use list::{
+    HistoryTable, describe_current_state, history_line, history_table, skips_table,
+};
+pub(crate) use page::{render_page, runs_to_quote};
 pub(crate) use timeline::HistoryChart;

@@ -6,35 +6,35 @@ use std::time::Duration;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::chart::{last_lines, ticks};
+use super::chart::{axis_ticks, last_lines};
 use super::failures::Failures;
-use super::list::{cause_text, command, holder, remark};
-use super::timeline::{Bar, BarSource, Glyph, HistoryChart, Lane, spread};
+use super::list::{cause_text, command_cell, format_holder, reason_or_note};
+use super::timeline::{Bar, BarSource, Glyph, HistoryChart, Lane, median_p95_max};
 use crate::health::{NextStep, Overview};
 use crate::lock::{Grant, Skips, State, millis};
 use crate::output::screen::shortened;
-use crate::output::text::{dated, rfc3339, zone};
-use crate::output::{plain, rough};
-use crate::views::endings::{outcome, reason};
+use crate::output::text::{format_with_weekday, rfc3339, zone_name};
+use crate::output::{format_duration, sanitize};
+use crate::views::endings::{outcome_label, reason_without_key};
 use crate::views::status::headline;
 
 const STYLE: &str = include_str!("page.css");
 /// The page must not load or execute anything, whatever its texts contain.
-const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
 /// Width of the axis, in characters, for the distance between its labels.
-const COLUMNS: usize = 90;
+const AXIS_WIDTH: usize = 90;
 const LIST_MAX: usize = 50;
 /// Longest command and remark, in columns.
-const LONGEST: usize = 120;
+const TEXT_WIDTH_MAX: usize = 120;
 const QUOTED_LINES: usize = 10;
 /// Shorter times are mostly the store's round trips, and get no chart.
 const WORTH_A_CHART: Duration = Duration::from_secs(1);
 /// Number of labels that fit on the axis of a phone.
-const NARROW: usize = 8;
+const PHONE_LABELS_MAX: usize = 8;
 
 /// Returns the runs whose last lines the page and the chart may show.
-pub(crate) fn quoted(timeline: &HistoryChart<'_>) -> Vec<Grant> {
-    Failures::of(timeline)
+pub(crate) fn runs_to_quote(timeline: &HistoryChart<'_>) -> Vec<Grant> {
+    Failures::per_key(timeline)
         .into_iter()
         .take(LIST_MAX)
         .map(|failures| failures.last.grant.clone())
@@ -43,7 +43,7 @@ pub(crate) fn quoted(timeline: &HistoryChart<'_>) -> Vec<Grant> {
 
 /// Returns the page for a timeline by key, for the skip counters, and for the state of
 /// the keys now. `outputs` are the last lines of failed jobs.
-pub(crate) fn page(
+pub(crate) fn render_page(
     timeline: &HistoryChart<'_>,
     skips: &[Skips],
     overview: &Overview,
@@ -55,7 +55,7 @@ pub(crate) fn page(
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                meta http-equiv="Content-Security-Policy" content=(POLICY);
+                meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
                 title { "dblock: what ran when" }
                 style { (PreEscaped(STYLE)) }
             }
@@ -64,25 +64,25 @@ pub(crate) fn page(
                 header {
                     h1 { "What ran when" }
                     p {
-                        (moment(timeline.from)) " to " (moment(timeline.to))
-                        " (" (rough(millis(timeline.length()))) ")"
+                        (time_element(timeline.from)) " to " (time_element(timeline.to))
+                        " (" (format_duration(millis(timeline.span_millis()))) ")"
                     }
                     p class="faint" {
-                        "Times are in " (zone(timeline.to))
+                        "Times are in " (zone_name(timeline.to))
                         ". Written by dblock " (env!("CARGO_PKG_VERSION")) "."
                     }
                 }
                 main {
-                    (right_now(overview))
-                    (what_went_wrong(timeline, outputs))
+                    (current_problems_section(overview))
+                    (failures_section(timeline, outputs))
                     @if timeline.lanes.is_empty() {
                         p { "Nothing is recorded." }
                     } @else {
-                        (lanes(timeline))
-                        (summary(timeline))
-                        (times(timeline))
-                        (skipped(skips))
-                        (leases(timeline))
+                        (lanes_section(timeline))
+                        (summary_section(timeline))
+                        (durations_section(timeline))
+                        (skips_section(skips))
+                        (leases_section(timeline))
                     }
                 }
             }
@@ -97,41 +97,41 @@ fn table(heading: &str, columns: &[Markup], rows: &Markup) -> Markup {
     html! {
         div class="scroll" tabindex="0" role="region" aria-labelledby=(heading) {
             table {
-                thead { tr { (texts(&["Key"])) @for headers in columns { (headers) } } }
+                thead { tr { (text_headers(&["Key"])) @for headers in columns { (headers) } } }
                 tbody { (rows) }
             }
         }
     }
 }
 
-fn texts(headers: &[&str]) -> Markup {
+fn text_headers(headers: &[&str]) -> Markup {
     html! { @for header in headers { th scope="col" { (header) } } }
 }
 
-fn numbers(headers: &[&str]) -> Markup {
+fn number_headers(headers: &[&str]) -> Markup {
     html! { @for header in headers { th scope="col" class="number" { (header) } } }
 }
 
-fn summary(timeline: &HistoryChart<'_>) -> Markup {
+fn summary_section(timeline: &HistoryChart<'_>) -> Markup {
     let columns = [
-        numbers(&["Leases", "Ok", "Failed", "Lost", "Skipped"]),
-        numbers(&["Held: median", "95 %", "longest"]),
-        numbers(&["Waited: median", "longest"]),
+        number_headers(&["Leases", "Ok", "Failed", "Lost", "Skipped"]),
+        number_headers(&["Held: median", "95 %", "longest"]),
+        number_headers(&["Waited: median", "longest"]),
     ];
     let rows = html! {
-        @for (name, lane) in timeline.ordered() {
+        @for (name, lane) in timeline.ordered_lanes() {
             tr {
-                th scope="row" { (plain(name)) }
+                th scope="row" { (sanitize(name)) }
                 td class="number" { (lane.bars.len()) }
                 @for glyph in [Glyph::Succeeded, Glyph::Failed, Glyph::Broken] {
                     td class="number" { (lane.count(glyph)) }
                 }
-                td class="number" { (lane.skipped()) }
+                td class="number" { (lane.skip_count()) }
                 // Only completed runs show how long a job takes.
                 @let completed = lane.bars.iter().filter(|bar| bar.glyph < Glyph::Held);
-                @for length in spread(completed.filter_map(held)) { (time(length)) }
-                @let [median, _, longest] = spread(lane.bars.iter().filter_map(waited));
-                (time(median)) (time(longest))
+                @for duration in median_p95_max(completed.filter_map(time_held)) { (duration_cell(duration)) }
+                @let [median, _, longest] = median_p95_max(lane.bars.iter().filter_map(time_waited));
+                (duration_cell(median)) (duration_cell(longest))
             }
         }
     };
@@ -139,51 +139,51 @@ fn summary(timeline: &HistoryChart<'_>) -> Markup {
     html! { h2 id="summary" { "Summary" } (table("summary", &columns, &rows)) }
 }
 
-fn time(length: Option<Duration>) -> Markup {
-    html! { td class="number" { (length.map_or_else(String::new, brief)) } }
+fn duration_cell(duration: Option<Duration>) -> Markup {
+    html! { td class="number" { (duration.map_or_else(String::new, format_brief_duration)) } }
 }
 
 /// Formats a time briefly: most jobs take less than a second, or much more.
-fn brief(length: Duration) -> String {
-    if length < Duration::from_secs(1) {
-        format!("{} ms", length.as_millis())
+fn format_brief_duration(duration: Duration) -> String {
+    if duration < Duration::from_secs(1) {
+        format!("{} ms", duration.as_millis())
     } else {
-        rough(length)
+        format_duration(duration)
     }
 }
 
-fn held(bar: &Bar<'_>) -> Option<Duration> {
+fn time_held(bar: &Bar<'_>) -> Option<Duration> {
     Some(bar.entry()?.held)
 }
 
-fn waited(bar: &Bar<'_>) -> Option<Duration> {
+fn time_waited(bar: &Bar<'_>) -> Option<Duration> {
     bar.entry()?.waited
 }
 
 /// Returns the position of a moment on the timeline, in percent.
-fn percent(timeline: &HistoryChart<'_>, at: i64) -> f64 {
-    at.saturating_sub(timeline.from).max(0) as f64 * (100.0 / timeline.length() as f64)
+fn position_percent(timeline: &HistoryChart<'_>, at: i64) -> f64 {
+    at.saturating_sub(timeline.from).max(0) as f64 * (100.0 / timeline.span_millis() as f64)
 }
 
 /// Returns the CSS that puts a bar between two moments.
-fn position(timeline: &HistoryChart<'_>, from: i64, to: i64) -> String {
-    let left = percent(timeline, from);
-    let right = percent(timeline, to.min(timeline.to));
+fn position_css(timeline: &HistoryChart<'_>, from: i64, to: i64) -> String {
+    let left = position_percent(timeline, from);
+    let right = position_percent(timeline, to.min(timeline.to));
     let width = (right - left).max(0.0);
     // Keeps the narrowest bar visible at the end, too.
     format!("left:min({left:.3}%,100% - 8px);width:{width:.3}%")
 }
 
-fn lanes(timeline: &HistoryChart<'_>) -> Markup {
-    let ticks = ticks(timeline, COLUMNS);
+fn lanes_section(timeline: &HistoryChart<'_>) -> Markup {
+    let ticks = axis_ticks(timeline, AXIS_WIDTH);
     html! {
         h2 id="timeline" { "Timeline" }
         p class="faint" { "Each bar links to its row in the table of all leases." }
         div class="lanes" {
             span {}
-            div.axis.crowded[ticks.len() > NARROW] aria-hidden="true" {
+            div.axis.crowded[ticks.len() > PHONE_LABELS_MAX] aria-hidden="true" {
                 @for tick in &ticks {
-                    @let left = percent(timeline, tick.at);
+                    @let left = position_percent(timeline, tick.at);
                     @if left < 90.0 {
                         span style={ "left:" (format!("{left:.3}")) "%" } {
                             (tick.label)
@@ -192,14 +192,14 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                     }
                 }
             }
-            @for (name, lane) in timeline.ordered() {
+            @for (name, lane) in timeline.ordered_lanes() {
                 span.name.trouble[lane.trouble.is_some()] {
-                    (plain(name))
+                    (sanitize(name))
                     @if let Some(trouble) = lane.trouble { " " small { (trouble) } }
                 }
                 // Screen readers find the same data in the tables.
                 div class="lane" role="img" aria-label=(alt_text(name, lane)) {
-                    (bars(timeline, lane))
+                    (render_bars(timeline, lane))
                 }
             }
         }
@@ -215,24 +215,24 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
     }
 }
 
-fn bars(timeline: &HistoryChart<'_>, lane: &Lane<'_>) -> Markup {
+fn render_bars(timeline: &HistoryChart<'_>, lane: &Lane<'_>) -> Markup {
     html! {
         @if let Some(block) = &lane.block {
-            span class="bar blocked" style=(position(timeline, block.from, block.to))
+            span class="bar blocked" style=(position_css(timeline, block.from, block.to))
                 title=(tooltip(block)) {}
         }
         @for at in &lane.missed {
-            span class="missed" style=(position(timeline, *at, *at))
-                title={ "due at " (dated(*at)) ", but missed" } {}
+            span class="missed" style=(position_css(timeline, *at, *at))
+                title={ "due at " (format_with_weekday(*at)) ", but missed" } {}
         }
         @for bar in &lane.bars {
             a.bar.(bar.glyph.style().class).over[bar.is_resolved] tabindex="-1"
-                href={ "#t" (bar.grant.token) } style=(position(timeline, bar.from, bar.to))
+                href={ "#t" (bar.grant.token) } style=(position_css(timeline, bar.from, bar.to))
                 title=(tooltip(bar)) {}
         }
         // On top, because skips happen while a lease is held.
         @for skips in &lane.skips {
-            span class="skipped" style=(position(timeline, skips.hour, skips.last_at))
+            span class="skipped" style=(position_css(timeline, skips.hour, skips.last_at))
                 title={ "skipped " (skips.count) " times" } {}
         }
     }
@@ -243,10 +243,10 @@ fn alt_text(name: &str, lane: &Lane<'_>) -> String {
     let others = [
         ("blocked", u64::from(lane.block.is_some())),
         ("missed", lane.missed.len() as u64),
-        ("skipped", lane.skipped()),
+        ("skipped", lane.skip_count()),
     ];
 
-    let mut text = plain(name);
+    let mut text = sanitize(name);
     for (what, count) in leases.into_iter().chain(others) {
         if count > 0 {
             text += &format!("; {what}: {count}");
@@ -257,21 +257,36 @@ fn alt_text(name: &str, lane: &Lane<'_>) -> String {
 
 fn tooltip(bar: &Bar<'_>) -> String {
     let how = match bar.source {
-        BarSource::History(entry) => &outcome(entry),
+        BarSource::History(entry) => &outcome_label(entry),
         BarSource::Row(row) if row.state == State::Expired => row.state.as_str(),
         BarSource::Row(_) => bar.glyph.style().name,
     };
-    let who = holder(bar.kind, bar.claimant);
-    let length = brief(bar.length());
-    format!("{how}, {} for {length}, {who}", dated(bar.from))
+    let who = format_holder(bar.kind, bar.claimant);
+    let length = format_brief_duration(bar.duration());
+    format!(
+        "{how}, {} for {length}, {who}",
+        format_with_weekday(bar.from)
+    )
 }
 
 /// Plots the hold and wait times of each key.
-fn times(timeline: &HistoryChart<'_>) -> Markup {
+fn durations_section(timeline: &HistoryChart<'_>) -> Markup {
     let mut figures = Vec::new();
     for (name, lane) in &timeline.lanes {
-        figures.extend(figure(timeline, &plain(name), lane, "held", held));
-        figures.extend(figure(timeline, &plain(name), lane, "waited", waited));
+        figures.extend(duration_plot(
+            timeline,
+            &sanitize(name),
+            lane,
+            "held",
+            time_held,
+        ));
+        figures.extend(duration_plot(
+            timeline,
+            &sanitize(name),
+            lane,
+            "waited",
+            time_waited,
+        ));
     }
 
     html! {
@@ -282,7 +297,7 @@ fn times(timeline: &HistoryChart<'_>) -> Markup {
     }
 }
 
-fn figure(
+fn duration_plot(
     timeline: &HistoryChart<'_>,
     name: &str,
     lane: &Lane<'_>,
@@ -295,9 +310,9 @@ fn figure(
         return None;
     }
 
-    let label = format!("{verb} for up to {}", brief(most));
+    let label = format!("{verb} for up to {}", format_brief_duration(most));
     let stroke = |bar: &Bar<'_>| {
-        let left = 2.0 + percent(timeline, bar.from) * 9.96;
+        let left = 2.0 + position_percent(timeline, bar.from) * 9.96;
         // Keeps the shortest line visible.
         let top = 98.0 - 95.0 * measure(bar)?.div_duration_f64(most);
         Some(format!("M{left:.1} 100V{top:.1}"))
@@ -319,7 +334,7 @@ fn figure(
 }
 
 /// Lists the keys in trouble with their next steps, and the blocks.
-fn right_now(overview: &Overview) -> Markup {
+fn current_problems_section(overview: &Overview) -> Markup {
     let blocks: Vec<_> = overview
         .rows
         .iter()
@@ -332,28 +347,28 @@ fn right_now(overview: &Overview) -> Markup {
     html! {
         h2 { "Right now" }
         @if let Some(unread) = &overview.unread {
-            p { "Not shown: " (plain(unread)) }
+            p { "Not shown: " (sanitize(unread)) }
         } @else if overview.diagnoses.is_empty() {
             p { "No job needs attention." }
         }
         ul class="notes" {
             @for (key, diagnosis) in overview.troubles().into_iter().take(LIST_MAX) {
-                @let class = Glyph::of_trouble(diagnosis.kind).style().class;
+                @let class = Glyph::from_diagnosis_kind(diagnosis.kind).style().class;
                 li class=(class) {
-                    strong { (plain(key.as_str())) } " "
+                    strong { (sanitize(key.as_str())) } " "
                     span class={ "outcome " (class) } { (diagnosis.kind) } " " (diagnosis.headline)
-                    p { "Do now: " (step(&diagnosis.step)) }
+                    p { "Do now: " (render_step(&diagnosis.step)) }
                     @if let Some(effect) = &diagnosis.effect { p class="faint" { (effect) } }
                     @for next in &diagnosis.follow_ups {
-                        p { span class="label" { (next.label) } ": " (step(&next.step)) }
+                        p { span class="label" { (next.label) } ": " (render_step(&next.step)) }
                         @if let Some(effect) = &next.effect { p class="faint" { (effect) } }
                     }
                 }
             }
             @for row in blocks.iter().take(LIST_MAX) {
                 li class="blocked" {
-                    strong { (plain(row.grant.key.as_str())) } " " (cut(&headline(row, overview)))
-                    @if let Some(reason) = &row.claimant.note { " (" (cut(reason)) ")" }
+                    strong { (sanitize(row.grant.key.as_str())) } " " (sanitize_and_shorten(&headline(row, overview)))
+                    @if let Some(reason) = &row.claimant.note { " (" (sanitize_and_shorten(reason)) ")" }
                 }
             }
         }
@@ -362,19 +377,19 @@ fn right_now(overview: &Overview) -> Markup {
 }
 
 /// Sets a command apart from advice in words.
-fn step(step: &NextStep) -> Markup {
+fn render_step(step: &NextStep) -> Markup {
     match step {
         NextStep::Command(command) => html! { code { (command) } },
         NextStep::Sentence(sentence) => html! { (sentence) },
     }
 }
 
-fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>) -> Markup {
-    let all = Failures::of(timeline);
+fn failures_section(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>) -> Markup {
+    let all = Failures::per_key(timeline);
     let losses: Vec<_> = timeline
-        .ordered()
+        .ordered_lanes()
         .into_iter()
-        .filter_map(|(name, lane)| Some((name, lost_runs(lane)?)))
+        .filter_map(|(name, lane)| Some((name, describe_unrecorded_runs(lane)?)))
         .collect();
 
     html! {
@@ -382,16 +397,16 @@ fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>
         @if all.is_empty() && losses.is_empty() { p { "No failure is recorded." } }
         ul class="notes" {
             @for Failures { last, sentence, recovered } in all.iter().take(LIST_MAX) {
-                li.(Glyph::of(last).style().class).over[*recovered] {
-                    strong { (plain(last.grant.key.as_str())) } ": "
+                li.(Glyph::from_entry(last).style().class).over[*recovered] {
+                    strong { (sanitize(last.grant.key.as_str())) } ": "
                     a href={ "#t" (last.grant.token) } { (sentence) }
-                    @if let Some(reason) = reason(last) { p class="faint" { (cut(&reason)) } }
+                    @if let Some(reason) = reason_without_key(last) { p class="faint" { (sanitize_and_shorten(&reason)) } }
                     @let lines = last_lines(outputs.get(&last.grant), QUOTED_LINES);
                     @if !lines.is_empty() { pre { (lines.join("\n")) } }
                 }
             }
             @for (name, sentence) in losses.iter().take(LIST_MAX) {
-                li class=(Glyph::Broken.style().class) { strong { (plain(name)) } ": " (sentence) }
+                li class=(Glyph::Broken.style().class) { strong { (sanitize(name)) } ": " (sentence) }
             }
         }
         @if all.len() > LIST_MAX {
@@ -405,24 +420,27 @@ fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>
 
 /// Describes what has left no entry in the history, as in an outage of the store: due times without a
 /// success, and a run that could not record its end.
-fn lost_runs(lane: &Lane<'_>) -> Option<String> {
+fn describe_unrecorded_runs(lane: &Lane<'_>) -> Option<String> {
     let mut parts = Vec::new();
     for &(first, last) in &lane.gaps {
         if first == last {
-            parts.push(format!("no success for the due time {}", dated(first)));
+            parts.push(format!(
+                "no success for the due time {}",
+                format_with_weekday(first)
+            ));
         } else {
             parts.push(format!(
                 "no success for the due times from {} to {}",
-                dated(first),
-                dated(last)
+                format_with_weekday(first),
+                format_with_weekday(last)
             ));
         }
     }
 
     for bar in &lane.bars {
         if bar.glyph == Glyph::Broken && bar.entry().is_none() {
-            let host = plain(&bar.claimant.host);
-            let start = dated(bar.from);
+            let host = sanitize(&bar.claimant.host);
+            let start = format_with_weekday(bar.from);
             parts.push(format!(
                 "the lease of the run of {start} on {host} has expired"
             ));
@@ -435,20 +453,20 @@ fn lost_runs(lane: &Lane<'_>) -> Option<String> {
     Some(parts.join("; "))
 }
 
-fn skipped(skips: &[Skips]) -> Markup {
+fn skips_section(skips: &[Skips]) -> Markup {
     let columns = [
-        texts(&["Hour"]),
-        numbers(&["Skipped"]),
-        texts(&["Reason", "Last"]),
+        text_headers(&["Hour"]),
+        number_headers(&["Skipped"]),
+        text_headers(&["Reason", "Last"]),
     ];
     let rows = html! {
         @for hour in skips.iter().rev() {
             tr {
-                th scope="row" { (plain(hour.key.as_str())) }
-                td class="moment" { (moment(hour.hour)) }
+                th scope="row" { (sanitize(hour.key.as_str())) }
+                td class="moment" { (time_element(hour.hour)) }
                 td class="number" { (hour.count) }
                 td { (cause_text(hour.cause)) }
-                td class="moment" { (moment(hour.last_at)) }
+                td class="moment" { (time_element(hour.last_at)) }
             }
         }
     };
@@ -459,59 +477,63 @@ fn skipped(skips: &[Skips]) -> Markup {
     }
 }
 
-fn leases(timeline: &HistoryChart<'_>) -> Markup {
+fn leases_section(timeline: &HistoryChart<'_>) -> Markup {
     let columns = [
-        texts(&["Outcome", "Granted", "Ended"]),
-        numbers(&["Slot"]),
-        texts(&["Holder"]),
-        numbers(&["Waited", "Held"]),
-        texts(&["Command", "Note"]),
+        text_headers(&["Outcome", "Granted", "Ended"]),
+        number_headers(&["Slot"]),
+        text_headers(&["Holder"]),
+        number_headers(&["Waited", "Held"]),
+        text_headers(&["Command", "Note"]),
     ];
 
     let mut bars: Vec<_> = timeline.bars().collect();
     bars.sort_by_key(|bar| std::cmp::Reverse((bar.to, bar.from)));
-    let rows = html! { @for bar in bars { (lease(bar)) } };
+    let rows = html! { @for bar in bars { (lease_row(bar)) } };
     html! { h2 id="leases" { "All leases, newest first" } (table("leases", &columns, &rows)) }
 }
 
-fn lease(bar: &Bar<'_>) -> Markup {
+fn lease_row(bar: &Bar<'_>) -> Markup {
     let how = match bar.source {
-        BarSource::History(entry) => outcome(entry),
+        BarSource::History(entry) => outcome_label(entry),
         BarSource::Row(row) if row.state == State::Expired => row.state.as_str().to_owned(),
-        BarSource::Row(row) => format!("{}, {} left", row.state.as_str(), rough(row.remaining)),
+        BarSource::Row(row) => format!(
+            "{}, {} left",
+            row.state.as_str(),
+            format_duration(row.remaining)
+        ),
     };
     let note = match bar.entry() {
-        Some(entry) => remark(entry),
+        Some(entry) => reason_or_note(entry),
         None => bar.claimant.note.clone(),
     };
     let held_for = match bar.entry() {
         Some(entry) => Some(entry.held),
-        None if bar.glyph == Glyph::Held => Some(bar.length()),
+        None if bar.glyph == Glyph::Held => Some(bar.duration()),
         None => None,
     };
 
     html! {
         tr id={ "t" (bar.grant.token) } {
-            th scope="row" { (plain(bar.grant.key.as_str())) }
+            th scope="row" { (sanitize(bar.grant.key.as_str())) }
             td.outcome.(bar.glyph.style().class).over[bar.is_resolved] { (how) }
-            td class="moment" { (moment(bar.from)) }
-            td class="moment" { @if bar.entry().is_some() { (moment(bar.to)) } }
+            td class="moment" { (time_element(bar.from)) }
+            td class="moment" { @if bar.entry().is_some() { (time_element(bar.to)) } }
             td class="number" { (bar.grant.slot) }
-            td class="holder" { (holder(bar.kind, bar.claimant)) }
-            (time(waited(bar)))
-            (time(held_for))
-            td { (cut(&command(bar.kind, bar.claimant))) }
-            td { (cut(&note.unwrap_or_default())) }
+            td class="holder" { (format_holder(bar.kind, bar.claimant)) }
+            (duration_cell(time_waited(bar)))
+            (duration_cell(held_for))
+            td { (sanitize_and_shorten(&command_cell(bar.kind, bar.claimant))) }
+            td { (sanitize_and_shorten(&note.unwrap_or_default())) }
         }
     }
 }
 
-fn cut(text: &str) -> String {
-    shortened(&plain(text), LONGEST)
+fn sanitize_and_shorten(text: &str) -> String {
+    shortened(&sanitize(text), TEXT_WIDTH_MAX)
 }
 
-fn moment(at: i64) -> Markup {
-    html! { time datetime=[rfc3339(at)] { (dated(at)) } }
+fn time_element(at: i64) -> Markup {
+    html! { time datetime=[rfc3339(at)] { (format_with_weekday(at)) } }
 }
 
 #[cfg(test)]
@@ -534,10 +556,10 @@ mod tests {
             ..Overview::default()
         };
         let timeline = HistoryChart::new(&runs, &overview.rows, &[], LanesArg::Key, HOUR, None);
-        let outputs = quoted(&timeline)
+        let outputs = runs_to_quote(&timeline)
             .into_iter()
             .map(|grant| (grant, "<no> API\n".to_owned()));
-        page(&timeline, &[], &overview, &outputs.collect())
+        render_page(&timeline, &[], &overview, &outputs.collect())
     }
 
     #[test]

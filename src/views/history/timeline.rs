@@ -50,7 +50,7 @@ impl Glyph {
         Self::Broken,
     ];
 
-    pub(super) fn of(entry: &Entry) -> Self {
+    pub(super) fn from_entry(entry: &Entry) -> Self {
         match entry.ending {
             Ending::Exited if entry.succeeded() => Self::Succeeded,
             Ending::Released => Self::Acquired,
@@ -59,7 +59,7 @@ impl Glyph {
         }
     }
 
-    pub(super) fn of_trouble(trouble: DiagnosisKind) -> Self {
+    pub(super) fn from_diagnosis_kind(trouble: DiagnosisKind) -> Self {
         match trouble.policy().gravity {
             Gravity::Deliberate => Self::Blocked,
             Gravity::Fault | Gravity::Over => Self::Broken,
@@ -105,12 +105,12 @@ pub(super) enum BarSource<'a> {
 }
 
 impl<'a> Bar<'a> {
-    fn of_entry(entry: &'a Entry) -> Option<Self> {
+    fn from_entry(entry: &'a Entry) -> Option<Self> {
         let to = entry.ended_at?;
         Some(Self {
             from: entry.acquired_at.unwrap_or(to).min(to),
             to,
-            glyph: Glyph::of(entry),
+            glyph: Glyph::from_entry(entry),
             is_resolved: false,
             grant: &entry.grant,
             kind: entry.kind,
@@ -120,9 +120,9 @@ impl<'a> Bar<'a> {
     }
 
     /// Returns the bar of a row, unless its lease was released.
-    fn of_row(row: &'a Holder, now: i64) -> Option<Self> {
+    fn from_row(row: &'a Holder, now: i64) -> Option<Self> {
         let from = row.acquired_at?;
-        let after = |length| from.saturating_add_unsigned(length);
+        let after = |millis| from.saturating_add_unsigned(millis);
         let (glyph, to) = match row.state {
             State::Held | State::Revoked => (Glyph::Held, after(to_millis(row.held))),
             State::Blocked => (Glyph::Blocked, now),
@@ -130,8 +130,8 @@ impl<'a> Bar<'a> {
             State::Expired => {
                 let ttl = to_millis(row.ttl);
                 let pace = if row.kind == Kind::Run { ttl / 3 } else { ttl };
-                let length = pace.saturating_mul(row.renewals).saturating_add(ttl);
-                (Glyph::Broken, after(length).min(now))
+                let lifetime_millis = pace.saturating_mul(row.renewals).saturating_add(ttl);
+                (Glyph::Broken, after(lifetime_millis).min(now))
             }
             State::Closing | State::Done => return None,
         };
@@ -156,11 +156,11 @@ impl<'a> Bar<'a> {
     }
 
     /// Returns whether the run has failed only in that it was a service, and was asked to stop.
-    pub(super) fn is_excused(&self) -> bool {
-        self.glyph == Glyph::Succeeded && self.entry().is_some_and(Entry::failed)
+    pub(super) fn is_stopped_service(&self) -> bool {
+        self.glyph == Glyph::Succeeded && self.entry().is_some_and(Entry::is_failure)
     }
 
-    pub(super) fn length(&self) -> Duration {
+    pub(super) fn duration(&self) -> Duration {
         Duration::from_millis(self.to.abs_diff(self.from))
     }
 
@@ -191,7 +191,7 @@ impl Lane<'_> {
         self.bars.iter().filter(|bar| bar.glyph == glyph).count() as u64
     }
 
-    pub(super) fn skipped(&self) -> u64 {
+    pub(super) fn skip_count(&self) -> u64 {
         self.skips.iter().map(|skips| skips.count).sum()
     }
 
@@ -242,7 +242,7 @@ impl<'a> HistoryChart<'a> {
         let since = since.map(|since| now.saturating_sub_unsigned(to_millis(since)));
 
         let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
-        for bar in bars_of(entries, rows, now, since) {
+        for bar in collect_bars(entries, rows, now, since) {
             let key = bar.grant.key.as_str();
             let host = &bar.claimant.host;
             match (grouping, bar.glyph) {
@@ -291,7 +291,7 @@ impl<'a> HistoryChart<'a> {
     }
 
     /// Draws these runs as good ones. A service never ends by itself, so a stop is its normal end.
-    pub(crate) fn excuse(&mut self, stopped: &HashSet<Grant>) {
+    pub(crate) fn mark_as_normal_stops(&mut self, stopped: &HashSet<Grant>) {
         let bars = self.lanes.values_mut().flat_map(|lane| &mut lane.bars);
         for bar in bars.filter(|bar| stopped.contains(bar.grant)) {
             bar.glyph = Glyph::Succeeded;
@@ -340,7 +340,7 @@ impl<'a> HistoryChart<'a> {
         if first < self.from {
             first = next_due(schedule, self.from);
         }
-        let step = self.length() / MISSES_MAX;
+        let step = self.span_millis() / MISSES_MAX;
         let drawn: Vec<i64> = successors(Some(first), |at| Some(next_due(schedule, at + step)))
             .take_while(is_missed)
             .collect();
@@ -375,7 +375,7 @@ impl<'a> HistoryChart<'a> {
     }
 
     /// Returns the lanes, those in trouble first.
-    pub(super) fn ordered(&self) -> Vec<(&'a str, &Lane<'a>)> {
+    pub(super) fn ordered_lanes(&self) -> Vec<(&'a str, &Lane<'a>)> {
         let mut lanes = Vec::from_iter(self.lanes.iter().map(|(name, lane)| (*name, lane)));
         lanes.sort_by_key(|(_, lane)| (lane.trouble.is_none(), lane.trouble));
         lanes
@@ -386,13 +386,13 @@ impl<'a> HistoryChart<'a> {
     }
 
     /// Returns its length, at least one second.
-    pub(super) fn length(&self) -> i64 {
+    pub(super) fn span_millis(&self) -> i64 {
         self.to.saturating_sub(self.from).max(1000)
     }
 }
 
 /// Returns the bars of the ended leases, followed by those of the current rows.
-fn bars_of<'a>(
+fn collect_bars<'a>(
     entries: &'a [Entry],
     rows: &'a [Holder],
     now: i64,
@@ -401,18 +401,18 @@ fn bars_of<'a>(
     let ended = entries
         .iter()
         .filter(|entry| !entry.is_by_operator())
-        .filter_map(Bar::of_entry);
+        .filter_map(Bar::from_entry);
     let recorded: HashSet<&Grant> = entries.iter().map(|entry| &entry.grant).collect();
     let current = rows
         .iter()
         .filter(|row| row.state.is_live() || !recorded.contains(&row.grant))
-        .filter_map(|row| Bar::of_row(row, now))
+        .filter_map(|row| Bar::from_row(row, now))
         .filter(|bar| bar.glyph != Glyph::Broken || since.is_none_or(|since| bar.to >= since));
     let mut bars: Vec<_> = ended.chain(current).collect();
 
     let resolutions: BTreeMap<_, _> = entries
         .iter()
-        .filter(|entry| entry.why_resolved().is_some())
+        .filter(|entry| entry.resolution_reason().is_some())
         .map(|entry| (&entry.grant.key, entry.ended_at))
         .collect();
     for bar in &mut bars {
@@ -428,7 +428,7 @@ fn next_due(schedule: &ScheduleState, after: i64) -> i64 {
 }
 
 /// Returns the median, the 95th percentile and the maximum, by nearest rank.
-pub(super) fn spread(times: impl Iterator<Item = Duration>) -> [Option<Duration>; 3] {
+pub(super) fn median_p95_max(times: impl Iterator<Item = Duration>) -> [Option<Duration>; 3] {
     let mut times: Vec<Duration> = times.collect();
     times.sort();
 
@@ -566,7 +566,7 @@ pub(super) mod tests {
             assert_eq!((timeline.from, timeline.to), (1000, 60_000));
             let lanes = timeline.lanes.iter();
             let lane = |(name, lane): (&&str, &Lane<'_>)| {
-                (name.to_string(), lane.bars.len(), lane.skipped())
+                (name.to_string(), lane.bars.len(), lane.skip_count())
             };
             lanes.map(lane).collect::<Vec<_>>()
         };
@@ -594,7 +594,7 @@ pub(super) mod tests {
         // The host's clock is behind.
         assert_eq!(span(1500, None), (1000, 2000));
         let nothing = HistoryChart::new(&[], &[], &[], LanesArg::Key, HOUR, None);
-        assert_eq!((nothing.from, nothing.length()), (0, HOUR));
+        assert_eq!((nothing.from, nothing.span_millis()), (0, HOUR));
     }
 
     #[test]
@@ -650,7 +650,7 @@ pub(super) mod tests {
     fn durations_are_percentiles() {
         let spread = |times: &[u64]| {
             let times = times.iter().map(|ms| Duration::from_millis(*ms));
-            spread(times).map(|time| time.map(|time| time.as_millis()))
+            median_p95_max(times).map(|time| time.map(|time| time.as_millis()))
         };
         assert_eq!(spread(&[]), [None; 3]);
         assert_eq!(spread(&[5]), [5, 5, 5].map(Some));

@@ -3,17 +3,19 @@
 use std::fmt::Display;
 
 use crate::crontab::file_for_errors;
-use crate::health::suggestions::{Remedy, way_to_end, way_to_free};
+use crate::health::suggestions::{Remedy, remedy_for_key, remedy_for_row};
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
-use crate::lock::{Ending, Entry, Holder, Key, Kind, SHARED, State};
+use crate::lock::{Ending, Entry, Holder, Key, Kind, SHARED_SLOT_COUNT, State};
 use crate::masking::shown_command;
-use crate::output::screen::{Screen, Tone, max_width, quoted, shortened, wrapped};
-use crate::output::sentences::{at_host, end_of, frequency, missed_times, restart};
-use crate::output::text::{moment_in_zone, plain, rough};
+use crate::output::screen::{Screen, Tone, max_width, quote_output_line, shortened, wrapped};
+use crate::output::sentences::{
+    describe_restart, format_end_time, format_frequency, format_missed_times, user_at_host,
+};
+use crate::output::text::{format_duration, format_time_with_zone, sanitize};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
-use crate::views::endings::{outcome, reason, stop};
+use crate::views::endings::{outcome_label, reason_without_key, stop_remark};
 
 /// The column in which values start.
 pub(crate) const INDENT: usize = 12;
@@ -25,7 +27,7 @@ const LAST_LINES: usize = 10;
 const QUOTE_HEIGHT: usize = 3;
 
 /// Returns the full card. `similar` is the suggestion for a key that was never seen.
-pub(crate) fn card(
+pub(crate) fn render_card(
     key: &Key,
     overview: &Overview,
     similar: Option<&str>,
@@ -39,13 +41,13 @@ pub(crate) fn card(
         overview.keys().contains(key) || !overview.marks.is_empty() || overview.unread.is_some();
     if facts.rows.is_empty() {
         if diagnosis.is_some() {
-            card.add("lock", "free");
+            card.add_field("lock", "free");
         } else if is_known {
-            card.line(&format!("{key}: free"));
+            card.add_line(&format!("{key}: free"));
         } else if let Some(similar) = similar {
-            card.line(&format!("{key}: never seen; did you mean {similar}?"));
+            card.add_line(&format!("{key}: never seen; did you mean {similar}?"));
         } else {
-            card.line(&format!("{key}: never seen"));
+            card.add_line(&format!("{key}: never seen"));
         }
     }
 
@@ -53,29 +55,29 @@ pub(crate) fn card(
     let is_held_slot = |row: &Holder| row.state == State::Held && row.slots > 1 && !row.is_shared();
     let has_command_for_each = facts.rows.len() > 1 && facts.rows.iter().any(is_held_slot);
     for row in facts.rows {
-        card.lock(row, overview);
+        card.add_lock(row, overview);
         if has_command_for_each
             && diagnosis.is_none()
-            && let Some(remedy) = way_to_end(facts, row)
+            && let Some(remedy) = remedy_for_row(facts, row)
         {
-            card.remedy(&remedy);
+            card.add_remedy(&remedy);
         }
     }
 
-    card.service(facts, diagnosis);
-    card.queue(facts, overview.skips.get(key));
-    card.runs(facts, overview.outputs.get(key));
+    card.add_service(facts, diagnosis);
+    card.add_queue(facts, overview.skips.get(key));
+    card.add_runs(facts, overview.outputs.get(key));
     for mark in &overview.marks {
-        card.mark(mark, overview.now);
+        card.add_mark(mark, overview.now);
     }
     if let Some(unread) = &overview.unread {
-        card.add("not shown", unread);
+        card.add_field("not shown", unread);
     }
 
     if let Some(diagnosis) = diagnosis {
-        card.steps(diagnosis);
-    } else if !has_command_for_each && let Some(remedy) = way_to_free(facts) {
-        card.remedy(&remedy);
+        card.add_steps(diagnosis);
+    } else if !has_command_for_each && let Some(remedy) = remedy_for_key(facts) {
+        card.add_remedy(&remedy);
     }
     card.text
 }
@@ -86,13 +88,13 @@ pub(crate) fn short_cards(overview: &Overview, screen: Option<Screen>) -> String
     for (key, diagnosis) in overview.troubles() {
         let output = overview.output_for(key, diagnosis);
         text += "\n";
-        text += &paragraph(key, diagnosis, output, screen);
+        text += &diagnosis_paragraph(key, diagnosis, output, screen);
     }
     text
 }
 
 /// Returns each diagnosis without its steps.
-pub(super) fn titles(overview: &Overview, screen: Option<Screen>) -> String {
+pub(super) fn diagnosis_titles(overview: &Overview, screen: Option<Screen>) -> String {
     overview
         .troubles()
         .into_iter()
@@ -101,28 +103,28 @@ pub(super) fn titles(overview: &Overview, screen: Option<Screen>) -> String {
 }
 
 /// Returns a sentence that is no diagnosis, with its next step, in the same layout.
-pub(crate) fn remark(sentence: &str, step: Option<&str>, screen: Option<Screen>) -> String {
+pub(crate) fn render_remark(sentence: &str, step: Option<&str>, screen: Option<Screen>) -> String {
     let mut card = Card::new(&"", None, screen);
-    card.line(sentence);
+    card.add_line(sentence);
     if let Some(step) = step {
-        card.add("do now", step);
+        card.add_field("do now", step);
     }
     card.text
 }
 
 /// Returns a diagnosis with its steps, and with the last line of the job's `output`. Every command
 /// that shows a diagnosis as text uses this layout.
-pub(crate) fn paragraph(
+pub(crate) fn diagnosis_paragraph(
     key: &dyn Display,
     diagnosis: &Diagnosis,
     output: Option<&String>,
     screen: Option<Screen>,
 ) -> String {
-    paragraph_with(&[], key, diagnosis, output, screen)
+    diagnosis_paragraph_with(&[], key, diagnosis, output, screen)
 }
 
 /// Like [`paragraph`], with labelled `facts` before the steps.
-pub(crate) fn paragraph_with(
+pub(crate) fn diagnosis_paragraph_with(
     facts: &[(&str, String)],
     key: &dyn Display,
     diagnosis: &Diagnosis,
@@ -136,13 +138,13 @@ pub(crate) fn paragraph_with(
         let room = max_width(screen)
             .saturating_sub(INDENT)
             .saturating_mul(QUOTE_HEIGHT);
-        card.text += &quoted(&shortened(&plain(line), room), INDENT, screen);
+        card.text += &quote_output_line(&shortened(&sanitize(line), room), INDENT, screen);
     }
 
     for (label, value) in facts {
-        card.verbatim(label, value);
+        card.add_verbatim(label, value);
     }
-    card.steps(diagnosis);
+    card.add_steps(diagnosis);
     card.text
 }
 
@@ -162,97 +164,100 @@ impl Card {
         if let Some(Diagnosis { kind, headline, .. }) = diagnosis {
             let name = format!("{key}: {kind}.");
             let (first, rest) = headline.split_at_checked(1).unwrap_or(("", headline));
-            card.line(&format!("{name} {}{rest}", first.to_uppercase()));
+            card.add_line(&format!("{name} {}{rest}", first.to_uppercase()));
             let painted = Tone::Bad.paint(&name, screen);
             card.text = card.text.replacen(&name, &painted, 1);
         }
         card
     }
 
-    fn line(&mut self, line: &str) {
-        let lines = wrapped(&plain(line), max_width(self.screen), INDENT);
+    fn add_line(&mut self, line: &str) {
+        let lines = wrapped(&sanitize(line), max_width(self.screen), INDENT);
         self.text += &(lines.join("\n") + "\n");
     }
 
     /// Adds a value without wrapping it, so that it can be copied.
-    fn verbatim(&mut self, label: &str, value: &str) {
-        self.text += &format!("  {label:<9} {}\n", plain(value));
+    fn add_verbatim(&mut self, label: &str, value: &str) {
+        self.text += &format!("  {label:<9} {}\n", sanitize(value));
     }
 
-    fn add(&mut self, label: &str, value: &str) {
-        self.line(&format!("  {label:<9} {value}"));
+    fn add_field(&mut self, label: &str, value: &str) {
+        self.add_line(&format!("  {label:<9} {value}"));
     }
 
-    fn remedy(&mut self, remedy: &Remedy) {
-        self.verbatim("to end it", &remedy.command);
-        self.add("", &remedy.effect);
+    fn add_remedy(&mut self, remedy: &Remedy) {
+        self.add_verbatim("to end it", &remedy.command);
+        self.add_field("", &remedy.effect);
     }
 
-    fn steps(&mut self, diagnosis: &Diagnosis) {
-        self.step("do now", &diagnosis.step, diagnosis.effect.as_deref());
+    fn add_steps(&mut self, diagnosis: &Diagnosis) {
+        self.add_step("do now", &diagnosis.step, diagnosis.effect.as_deref());
         for next in &diagnosis.follow_ups {
-            self.step(next.label, &next.step, next.effect.as_deref());
+            self.add_step(next.label, &next.step, next.effect.as_deref());
         }
     }
 
-    fn step(&mut self, label: &str, step: &NextStep, effect: Option<&str>) {
+    fn add_step(&mut self, label: &str, step: &NextStep, effect: Option<&str>) {
         match step {
-            NextStep::Command(command) => self.verbatim(label, command),
-            NextStep::Sentence(sentence) => self.add(label, sentence),
+            NextStep::Command(command) => self.add_verbatim(label, command),
+            NextStep::Sentence(sentence) => self.add_field(label, sentence),
         }
         if let Some(effect) = effect {
-            self.add("", effect);
+            self.add_field("", effect);
         }
     }
 
-    fn lock(&mut self, row: &Holder, overview: &Overview) {
+    fn add_lock(&mut self, row: &Holder, overview: &Overview) {
         let key = &row.grant.key;
         let headline = headline(row, overview);
         let slot = match row.slots {
             0 | 1 => String::new(),
-            SHARED => " (shared)".to_owned(),
+            SHARED_SLOT_COUNT => " (shared)".to_owned(),
             slots => format!(" (slot {}, one of {slots})", row.grant.slot),
         };
 
         if !overview.diagnoses.contains_key(key) {
-            self.line(&format!("{key}{slot}: {headline}"));
+            self.add_line(&format!("{key}{slot}: {headline}"));
         } else if row.state.is_live()
             && let Some(at) = row.acquired_at
         {
-            let since = moment_in_zone(at, overview.now);
-            self.add("holder", &format!("{} since {since}{slot}", holder(row)));
+            let since = format_time_with_zone(at, overview.now);
+            self.add_field(
+                "holder",
+                &format!("{} since {since}{slot}", describe_holder(row)),
+            );
         } else {
-            self.add("lock", &format!("{headline}{slot}"));
+            self.add_field("lock", &format!("{headline}{slot}"));
         }
 
         if row.state.is_live() {
-            let ago = rough(row.silent());
-            let left = rough(row.remaining);
+            let ago = format_duration(row.time_since_renewal());
+            let left = format_duration(row.remaining);
             let times = format!("{ago} ago; the lease has {left} left");
             match row.renewals {
-                0 => self.add("alive", &format!("granted {times}")),
-                _ => self.add("alive", &format!("renewed {times}")),
+                0 => self.add_field("alive", &format!("granted {times}")),
+                _ => self.add_field("alive", &format!("renewed {times}")),
             }
         }
 
         if !row.claimant.command.is_empty() {
-            self.verbatim("command", &shown_command(&row.claimant.command));
+            self.add_verbatim("command", &shown_command(&row.claimant.command));
         }
         if let Some(note) = &row.claimant.note {
-            self.add("note", note);
+            self.add_field("note", note);
         }
         if let Some(revocation) = &row.revocation {
-            self.add("revoked", &revocation.to_string());
+            self.add_field("revoked", &revocation.to_string());
         }
     }
 
     /// Says whether a service is up.
-    fn service(&mut self, facts: Facts<'_>, diagnosis: Option<&Diagnosis>) {
+    fn add_service(&mut self, facts: Facts<'_>, diagnosis: Option<&Diagnosis>) {
         let Some(service) = facts.service else {
             return;
         };
 
-        let since = facts.time(service.down_since());
+        let since = facts.format_time(service.down_since());
         let state = if service.is_up(facts.rows) {
             "up".to_owned()
         } else if service.is_running(facts.rows) {
@@ -262,116 +267,127 @@ impl Card {
         } else {
             format!("not up since {since}")
         };
-        self.add("service", &state);
+        self.add_field("service", &state);
     }
 
     /// Adds what the key remembers of `--once` or `--order`.
-    fn mark(&mut self, mark: &Mark, now: HostTime) {
+    fn add_mark(&mut self, mark: &Mark, now: HostTime) {
         let host = &mark.setter.host;
         let run = match mark.set_at {
-            Some(at) => format!("{} on {host}", moment_in_zone(at, now)),
+            Some(at) => format!("{} on {host}", format_time_with_zone(at, now)),
             None => format!("on {host}"),
         };
 
         match mark.kind {
-            MarkKind::Done => self.add("--once", &format!("done {run}; it does not run again")),
+            MarkKind::Done => {
+                self.add_field("--once", &format!("done {run}; it does not run again"))
+            }
             MarkKind::Started(number) => {
                 let text = format!("{number} started {run}; lower numbers do not run");
-                self.add("--order", &text);
+                self.add_field("--order", &text);
             }
         }
     }
 
     /// Adds the waiters and the number of skipped attempts.
-    fn queue(&mut self, facts: Facts<'_>, skipped: Option<&u64>) {
-        const NAMED: usize = 3;
+    fn add_queue(&mut self, facts: Facts<'_>, skipped: Option<&u64>) {
+        const WAITERS_NAMED_MAX: usize = 3;
 
         let names = facts
             .waiters
             .iter()
-            .take(NAMED)
+            .take(WAITERS_NAMED_MAX)
             .map(|waiter| {
-                let waiting = rough(waiter.waiting);
+                let waiting = format_duration(waiter.waiting);
                 format!("{}@{} for {waiting}", waiter.user, waiter.host)
             })
             .collect::<Vec<_>>()
             .join(", ");
         match facts.waiters.len() {
             0 => {}
-            1..=NAMED => self.add("waiting", &names),
-            count => self.add("waiting", &format!("{names} and {} more", count - NAMED)),
+            1..=WAITERS_NAMED_MAX => self.add_field("waiting", &names),
+            count => self.add_field(
+                "waiting",
+                &format!("{names} and {} more", count - WAITERS_NAMED_MAX),
+            ),
         }
 
         match skipped {
             None | Some(0) => {}
-            Some(1) => self.add("skipped", "1 attempt since the last grant"),
-            Some(count) => self.add("skipped", &format!("{count} attempts since the last grant")),
+            Some(1) => self.add_field("skipped", "1 attempt since the last grant"),
+            Some(count) => {
+                self.add_field("skipped", &format!("{count} attempts since the last grant"))
+            }
         }
     }
 
     /// Adds the last run if it failed, the last success, and the next due time.
-    fn runs(&mut self, facts: Facts<'_>, output: Option<&String>) {
+    fn add_runs(&mut self, facts: Facts<'_>, output: Option<&String>) {
         if let Some(run) = &facts.past.last
             && !run.succeeded()
         {
-            self.failed_run(facts, run, output);
+            self.add_failed_run(facts, run, output);
         }
         // A service's output goes to its manager's log, and not into cron's mail.
         if facts.has_failed() && output.is_none() && !facts.is_only_a_service() {
-            self.where_output_is(facts);
+            self.add_output_hint(facts);
         }
 
         if let Some((at, by_whom)) = facts.resolution() {
-            let when = moment_in_zone(at, facts.now);
-            self.add("resolved", &format!("{when} {by_whom}"));
+            let when = format_time_with_zone(at, facts.now);
+            self.add_field("resolved", &format!("{when} {by_whom}"));
         }
 
-        if let Some(run) = facts.success() {
-            let mut text = format!("{} on {}", moment_in_zone(run.at, facts.now), run.host);
+        if let Some(run) = facts.last_success() {
+            let mut text = format!(
+                "{} on {}",
+                format_time_with_zone(run.at, facts.now),
+                run.host
+            );
             if let Some(took) = run.took {
-                text += &format!(", after {}", rough(took));
+                text += &format!(", after {}", format_duration(took));
             }
-            self.add("last ok", &text);
+            self.add_field("last ok", &text);
         }
 
         if let Some(schedule) = facts.schedule {
-            self.due_times(schedule, facts.now);
+            self.add_due_times(schedule, facts.now);
         }
     }
 
     /// Adds how a run ended, and the end of its output.
-    fn failed_run(&mut self, facts: Facts<'_>, run: &Entry, output: Option<&String>) {
+    fn add_failed_run(&mut self, facts: Facts<'_>, run: &Entry, output: Option<&String>) {
         let at = match run.ended_at {
-            Some(at) => moment_in_zone(at, facts.now),
+            Some(at) => format_time_with_zone(at, facts.now),
             None => "at an unknown time".to_owned(),
         };
-        let how = outcome(run);
+        let how = outcome_label(run);
         let host = &run.claimant.host;
-        let took = rough(run.held);
-        self.add("last run", &format!("{how}: {at} on {host}, after {took}"));
-        if let Some(reason) = reason(run).or_else(|| stop(&facts.past.details)) {
-            self.add("", &reason);
+        let took = format_duration(run.held);
+        self.add_field("last run", &format!("{how}: {at} on {host}, after {took}"));
+        if let Some(reason) = reason_without_key(run).or_else(|| stop_remark(&facts.past.details)) {
+            self.add_field("", &reason);
         }
 
         let lines: Vec<_> = output.iter().flat_map(|text| text.lines()).collect();
         let earlier = lines.len().saturating_sub(LAST_LINES);
         if earlier > 0 {
-            let history = facts.suggester.on_key("history", facts.key);
-            self.add("", &format!("{earlier} more not shown: {history}"));
+            let history = facts.suggester.command_for_key("history", facts.key);
+            self.add_field("", &format!("{earlier} more not shown: {history}"));
         }
         for line in &lines[earlier..] {
-            self.text += &quoted(line, INDENT, self.screen);
+            self.text += &quote_output_line(line, INDENT, self.screen);
         }
     }
 
     /// Says where to look for the cause of a failure whose output the store does not have.
-    fn where_output_is(&mut self, facts: Facts<'_>) {
+    fn add_output_hint(&mut self, facts: Facts<'_>) {
         const PLACES: &str = "look in cron's mail, the entry's redirection or the job's log";
 
         let run = match &facts.past.last {
             Some(run) if facts.past.failures > 0 => run,
             // Only a history can keep output.
-            _ => return self.add("output", &format!("{PLACES} on the host that ran it")),
+            _ => return self.add_field("output", &format!("{PLACES} on the host that ran it")),
         };
         if run.ending == Ending::NotStarted {
             return;
@@ -380,22 +396,22 @@ impl Card {
         let host = &run.claimant.host;
         match file_for_errors(&shown_command(&run.claimant.command)).as_deref() {
             Some("/dev/null") => {
-                return self.add("output", "its command redirects it to /dev/null");
+                return self.add_field("output", "its command redirects it to /dev/null");
             }
             Some(file) => {
-                return self.add(
+                return self.add_field(
                     "output",
                     &format!("its command redirects it to {file} on {host}"),
                 );
             }
-            None => self.add("output", &format!("{PLACES} on {host}")),
+            None => self.add_field("output", &format!("{PLACES} on {host}")),
         }
 
         let options = &facts.past.details.options;
         let keeps_output = options.iter().any(|option| option == "--keep-output");
         // A run that never ends its lease leaves no output, whatever its options are.
         if !keeps_output && run.ending != Ending::Expired {
-            self.add(
+            self.add_field(
                 "",
                 "to see its last lines here, run the job with --keep-output",
             );
@@ -403,55 +419,55 @@ impl Card {
     }
 
     /// Adds the next due time, the last ones that had no run, and a suspicion of two jobs.
-    fn due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
-        let every = frequency(schedule);
-        let due = match schedule.job.late() {
-            Some(late) => format!("{every}; overdue for {}", rough(late)),
+    fn add_due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
+        let every = format_frequency(schedule);
+        let due = match schedule.job.overdue_by() {
+            Some(late) => format!("{every}; overdue for {}", format_duration(late)),
             None => format!(
                 "{}, {every}",
-                moment_in_zone(schedule.job.first_open_due_time(), schedule.job.now)
+                format_time_with_zone(schedule.job.first_open_due_time(), schedule.job.now)
             ),
         };
-        self.add("due", &due);
+        self.add_field("due", &due);
 
         let coming = schedule.job.coming_due_time();
         if coming != schedule.job.first_open_due_time() || schedule.job.is_overdue() {
-            self.add("next due", &moment_in_zone(coming, schedule.job.now));
+            self.add_field("next due", &format_time_with_zone(coming, schedule.job.now));
         }
 
-        if let Some(missed) = schedule.missed() {
-            self.add("missed", &missed_times(missed, now));
+        if let Some(missed) = schedule.last_gap() {
+            self.add_field("missed", &format_missed_times(missed, now));
         }
         if let Some(last) = schedule.job.records.restarts().last() {
-            self.add("restarted", &restart(last, now));
+            self.add_field("restarted", &describe_restart(last, now));
         }
         if let Some(overrun) = schedule.overrun() {
-            let ended = moment_in_zone(overrun.ended, now);
+            let ended = format_time_with_zone(overrun.ended, now);
             let due_times = match overrun.count {
                 1 => "1 due time".to_owned(),
                 count => format!("{count} due times"),
             };
             let text = format!("{due_times}, by long runs; the last of them ended {ended}");
-            self.add("covered", &text);
+            self.add_field("covered", &text);
         }
 
         if let Some(absent) = schedule.advice().absent_favourite() {
             let host = &absent.host;
-            let since = moment_in_zone(absent.since, now);
+            let since = format_time_with_zone(absent.since, now);
             let text = format!(
                 "{host} is preferred, but other hosts have run the job since {since}; is it down, or is that a typo?"
             );
-            self.add("prefer", &text);
+            self.add_field("prefer", &text);
         }
         if let Some(suspicion) = schedule.advice().suspicion() {
-            let (problem, step) = mismatch::suspicion(suspicion);
-            self.add("note", &plain(&format!("{problem}; {step}")));
+            let (problem, step) = mismatch::describe_suspicion(suspicion);
+            self.add_field("note", &sanitize(&format!("{problem}; {step}")));
         }
     }
 }
 
-fn holder(row: &Holder) -> String {
-    let who = at_host(&row.claimant);
+fn describe_holder(row: &Holder) -> String {
+    let who = user_at_host(&row.claimant);
     match row.kind {
         Kind::Run => format!("{who} (pid {})", row.claimant.pid),
         Kind::Acquire => format!("{who}, with 'dblock acquire'"),
@@ -462,11 +478,11 @@ fn holder(row: &Holder) -> String {
 /// Describes a row in one sentence, without its key.
 pub(crate) fn headline(row: &Holder, overview: &Overview) -> String {
     let facts = overview.facts(&row.grant.key);
-    let who = holder(row);
-    let held = rough(row.held);
-    let end = end_of(row, overview.now);
+    let who = describe_holder(row);
+    let held = format_duration(row.held);
+    let end = format_end_time(row, overview.now);
     match row.state {
-        State::Held | State::Revoked => match facts.usual().map(rough) {
+        State::Held | State::Revoked => match facts.usual_duration().map(format_duration) {
             Some(usual) => format!("held for {held} by {who}; it usually takes {usual}"),
             None => format!("held for {held} by {who}"),
         },

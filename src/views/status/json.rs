@@ -82,8 +82,8 @@ impl<'a> ScheduleJson<'a> {
             last_success_at: success.and_then(|(_, at)| rfc3339(by_own_clock(at))),
             cron: schedule.job.calendar.as_ref().map(ToString::to_string),
             due_at: rfc3339(schedule.job.first_open_due_time()),
-            missed: schedule.missed().map_or(0, |missed| missed.total),
-            last_missed_at: schedule.missed().and_then(|missed| rfc3339(missed.last)),
+            missed: schedule.last_gap().map_or(0, |missed| missed.total),
+            last_missed_at: schedule.last_gap().and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",
             lease: NoLease::default(),
         }

@@ -1,54 +1,55 @@
 //! The list of `dblock status`. A terminal gets one screen: keys in trouble, then busy keys,
 //! then idle ones. A pipe gets every lock in one table.
 
-use super::card::{short_cards, titles};
+use super::card::{diagnosis_titles, short_cards};
 use super::locks::{self, LockLine};
 use crate::health::{Diagnosis, DiagnosisKind, Overview};
 use crate::lock::{Key, Waiter};
 use crate::output::screen::{Screen, Tone, max_width, width, without_colors, wrapped};
-use crate::output::table::{WHOLE, column, table};
-use crate::output::text::{moment, plain, rough};
-use crate::views::endings::outcome;
+use crate::output::table::{KEEP_WHOLE, column, table};
+use crate::output::text::{format_duration, format_time, sanitize};
+use crate::views::endings::outcome_label;
 
 /// A line without its newline, and the key that it is about.
 pub(crate) type KeyedLine = (Option<Key>, String);
 
 /// Lines reserved for the summary, the note on what was left out, a blank line and the prompt.
-const FRAME: usize = 5;
+const RESERVED_LINES: usize = 5;
 
 /// The blank line above a table, and its header.
-const HEAD: usize = 2;
+const TABLE_HEADER_LINES: usize = 2;
 
 const WHAT_TO_DO: &str = "What to do: dblock status KEY\n";
 
 /// Returns the text of `status`. With `all` it may be longer than the screen.
 pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) -> String {
     let Some(terminal) = screen else {
-        return piped(overview, all);
+        return text_for_pipe(overview, all);
     };
 
-    let mut sections = Sections::of(overview, all);
+    let mut sections = Sections::new(overview, all);
     let mut text = sections.summary(screen);
     // Each further line of the summary, and the footer's second line if something is unread.
-    let reserved = FRAME + text.lines().count() - 1 + usize::from(overview.unread.is_some());
+    let reserved =
+        RESERVED_LINES + text.lines().count() - 1 + usize::from(overview.unread.is_some());
     let mut room = terminal.height.saturating_sub(reserved);
 
     // Diagnoses come with their steps if all of them fit, or else without, or else as a table.
     let with_steps = short_cards(overview, screen);
-    let without_steps = format!("\n{}\n{WHAT_TO_DO}", titles(overview, screen));
+    let without_steps = format!("\n{}\n{WHAT_TO_DO}", diagnosis_titles(overview, screen));
     let fitting = [with_steps, without_steps]
         .into_iter()
-        .find(|form| all || height(form, terminal) <= room);
+        .find(|form| all || wrapped_height(form, terminal) <= room);
     if let Some(diagnoses) = fitting {
         text += &diagnoses;
-        room = room.saturating_sub(height(&diagnoses, terminal));
+        room = room.saturating_sub(wrapped_height(&diagnoses, terminal));
         sections.troubles.clear();
     }
 
     let footer = if all {
         String::new()
     } else {
-        sections.fold(room)
+        sections.truncate_to_fit(room)
     };
     for (_, line) in sections.tables(screen) {
         text += &(line + "\n");
@@ -60,7 +61,7 @@ pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) 
 }
 
 /// Returns how many lines a text fills once the terminal has wrapped it.
-fn height(text: &str, terminal: Screen) -> usize {
+fn wrapped_height(text: &str, terminal: Screen) -> usize {
     without_colors(text)
         .lines()
         .map(|line| width(line).div_ceil(terminal.width).max(1))
@@ -68,8 +69,8 @@ fn height(text: &str, terminal: Screen) -> usize {
 }
 
 /// Returns the complete list, with one line for each key in trouble.
-pub(crate) fn lines(overview: &Overview, screen: Option<Screen>) -> Vec<KeyedLine> {
-    let sections = Sections::of(overview, false);
+pub(crate) fn keyed_lines(overview: &Overview, screen: Option<Screen>) -> Vec<KeyedLine> {
+    let sections = Sections::new(overview, false);
     sections
         .summary(screen)
         .lines()
@@ -78,17 +79,17 @@ pub(crate) fn lines(overview: &Overview, screen: Option<Screen>) -> Vec<KeyedLin
         .collect()
 }
 
-fn piped(overview: &Overview, all: bool) -> String {
-    let locks = locks::of(overview);
+fn text_for_pipe(overview: &Overview, all: bool) -> String {
+    let locks = locks::lock_lines(overview);
     let table = if all {
         locks::table_with_due_times(&locks, overview)
     } else {
         locks::table(&locks, overview, None)
     };
 
-    let counts = locks::counts(&locks);
+    let counts = locks::format_state_counts(&locks);
     let mut text = if locks.is_empty() {
-        format!("{}\n", nothing(overview))
+        format!("{}\n", empty_list_text(overview))
     } else if counts.is_empty() {
         table
     } else if let Some(trouble) = trouble_summary(overview) {
@@ -97,7 +98,7 @@ fn piped(overview: &Overview, all: bool) -> String {
         format!("{counts}.\n{table}")
     };
 
-    let former: Vec<_> = former_keys(overview).collect();
+    let former: Vec<_> = history_only_keys(overview).collect();
     if all && !former.is_empty() {
         text += &format!("\n{}", idle_table(&former, overview, None));
     }
@@ -107,23 +108,23 @@ fn piped(overview: &Overview, all: bool) -> String {
     }
 
     text += &short_cards(overview, None);
-    if let Some(line) = not_shown(overview) {
+    if let Some(line) = unread_note(overview) {
         text += &(line + "\n");
     }
     text
 }
 
 /// Returns the healthy keys that appear only in the history.
-fn former_keys(overview: &Overview) -> impl Iterator<Item = &Key> {
+fn history_only_keys(overview: &Overview) -> impl Iterator<Item = &Key> {
     overview.pasts.iter().filter_map(|(key, past)| {
         let has_run = past.last.is_some() || past.success.is_some();
-        let is_listed = overview.has(key) || overview.free.contains(key);
+        let is_listed = overview.has_key(key) || overview.free.contains(key);
         let is_well = !overview.diagnoses.contains_key(key);
         (has_run && !is_listed && is_well && overview.is_idle(key)).then_some(key)
     })
 }
 
-fn nothing(overview: &Overview) -> &'static str {
+fn empty_list_text(overview: &Overview) -> &'static str {
     if overview.is_filtered {
         "no lock matches the filter"
     } else {
@@ -139,9 +140,9 @@ fn trouble_summary(overview: &Overview) -> Option<String> {
     }
 }
 
-fn not_shown(overview: &Overview) -> Option<String> {
+fn unread_note(overview: &Overview) -> Option<String> {
     let unread = overview.unread.as_ref()?;
-    Some(plain(&format!("not shown: {unread}")))
+    Some(sanitize(&format!("not shown: {unread}")))
 }
 
 /// The keys on a screen, from top to bottom.
@@ -157,8 +158,8 @@ struct Sections<'a> {
 impl<'a> Sections<'a> {
     /// With `all`, the locks of keys in trouble are listed as well as their diagnoses. And every
     /// scheduled key is among the idle ones, whose table has the next due time.
-    fn of(overview: &'a Overview, all: bool) -> Self {
-        let (scheduled, mut busy): (Vec<_>, Vec<_>) = locks::of(overview)
+    fn new(overview: &'a Overview, all: bool) -> Self {
+        let (scheduled, mut busy): (Vec<_>, Vec<_>) = locks::lock_lines(overview)
             .into_iter()
             .partition(|line| line.schedule.is_some());
         busy.retain(|line| all || !line.is_in_trouble);
@@ -172,7 +173,7 @@ impl<'a> Sections<'a> {
                 .map(|line| line.key)
                 .collect()
         };
-        for key in former_keys(overview) {
+        for key in history_only_keys(overview) {
             if all || !overview.facts(key).past.is_retired() {
                 idle.push(key);
             }
@@ -192,7 +193,7 @@ impl<'a> Sections<'a> {
         if let Some(verdict) = self.verdict() {
             sentences.push(verdict);
         }
-        let counts = locks::counts(&self.busy);
+        let counts = locks::format_state_counts(&self.busy);
         if self.troubles.is_empty() && !counts.is_empty() {
             sentences.push(counts + ".");
         }
@@ -207,7 +208,7 @@ impl<'a> Sections<'a> {
             }
         }
 
-        if let Some(line) = not_shown(self.overview) {
+        if let Some(line) = unread_note(self.overview) {
             lines.extend(wrapped(&line, max_width(screen), 2));
         }
         lines.join("\n") + "\n"
@@ -225,20 +226,20 @@ impl<'a> Sections<'a> {
             }
             Some(format!("{total}: {}.", kinds.join(", ")))
         } else if !self.overview.schedules.is_empty() {
-            Some(self.good_news())
+            Some(self.healthy_verdict())
         } else if self.busy.is_empty() && self.waiters.is_empty() {
-            Some(nothing(self.overview).to_owned())
+            Some(empty_list_text(self.overview).to_owned())
         } else {
             None
         }
     }
 
     /// Returns the verdict on scheduled jobs of which none is in trouble.
-    fn good_news(&self) -> String {
+    fn healthy_verdict(&self) -> String {
         let schedules = &self.overview.schedules;
         let new = schedules
             .iter()
-            .filter(|schedule| self.is_new(schedule.job.key()))
+            .filter(|schedule| self.has_never_run(schedule.job.key()))
             .count();
         let on_time = schedules.len() - new;
 
@@ -258,13 +259,13 @@ impl<'a> Sections<'a> {
     }
 
     /// Returns whether a job is only declared, and has never run.
-    fn is_new(&self, key: &Key) -> bool {
+    fn has_never_run(&self, key: &Key) -> bool {
         let facts = self.overview.facts(key);
-        facts.success().is_none() && facts.past.last.is_none() && facts.rows.is_empty()
+        facts.last_success().is_none() && facts.past.last.is_none() && facts.rows.is_empty()
     }
 
     /// Keeps what fits into `room` lines, and returns a footer that counts the rest.
-    fn fold(&mut self, mut room: usize) -> String {
+    fn truncate_to_fit(&mut self, mut room: usize) -> String {
         let mut text = String::new();
         if !self.troubles.is_empty() {
             let more = cut_to_fit(&mut self.troubles, &mut room).len();
@@ -283,7 +284,7 @@ impl<'a> Sections<'a> {
 
         let mut rest = Vec::new();
         if !busy.is_empty() {
-            rest.push(locks::counts(&busy));
+            rest.push(locks::format_state_counts(&busy));
         }
         if !waiters.is_empty() {
             rest.push(format!("{} waiting", waiters.len()));
@@ -292,7 +293,7 @@ impl<'a> Sections<'a> {
             rest.push(format!("{} idle", idle.len()));
             let all_on_time = idle
                 .iter()
-                .all(|key| self.overview.schedule_of(key).is_some() && !self.is_new(key));
+                .all(|key| self.overview.schedule_of(key).is_some() && !self.has_never_run(key));
             if all_on_time {
                 rest.push("all on time".to_owned());
             }
@@ -325,7 +326,7 @@ impl<'a> Sections<'a> {
         let mut lines = Vec::new();
         for (keys, table) in tables.iter().filter(|(keys, _)| !keys.is_empty()) {
             let mut rows = table.lines();
-            // `HEAD` counts these two lines.
+            // `TABLE_HEADER_LINES` counts these two lines.
             lines.push((None, String::new()));
             if let Some(header) = rows.next() {
                 lines.push((None, header.to_owned()));
@@ -341,18 +342,18 @@ impl<'a> Sections<'a> {
 /// Keeps the rows of a table that fit into `room`, and subtracts the table's height from it.
 /// Returns the rows that were cut off.
 fn cut_to_fit<T>(rows: &mut Vec<T>, room: &mut usize) -> Vec<T> {
-    let fitting = room.saturating_sub(HEAD).min(rows.len());
+    let fitting = room.saturating_sub(TABLE_HEADER_LINES).min(rows.len());
     let rest = rows.split_off(fitting);
     if !rows.is_empty() {
-        *room -= rows.len() + HEAD;
+        *room -= rows.len() + TABLE_HEADER_LINES;
     }
     rest
 }
 
 fn trouble_table(troubles: &[(&Key, &Diagnosis)], screen: Option<Screen>) -> String {
     let columns = [
-        column("KEY", WHOLE, 0),
-        column("TROUBLE", WHOLE, 0).painted(),
+        column("KEY", KEEP_WHOLE, 0),
+        column("TROUBLE", KEEP_WHOLE, 0).painted(),
         column("WHY", 16, 1),
     ];
     let rows = troubles.iter().map(|(key, diagnosis)| {
@@ -368,17 +369,17 @@ fn trouble_table(troubles: &[(&Key, &Diagnosis)], screen: Option<Screen>) -> Str
 
 fn waiter_table(waiters: &[&Waiter], screen: Option<Screen>) -> String {
     let columns = [
-        column("KEY", WHOLE, 0),
+        column("KEY", KEEP_WHOLE, 0),
         column("STATE", 7, 0),
         column("FOR", 7, 0),
-        column("WAITER", WHOLE, 0),
-        column("PID", WHOLE, 1),
+        column("WAITER", KEEP_WHOLE, 0),
+        column("PID", KEEP_WHOLE, 1),
     ];
     let rows = waiters.iter().map(|waiter| {
         let cells = [
             waiter.key.to_string(),
             "waiting".to_owned(),
-            rough(waiter.waiting),
+            format_duration(waiter.waiting),
             format!("{}@{}", waiter.user, waiter.host),
             waiter.pid.to_string(),
         ];
@@ -391,21 +392,21 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
     // When long keys leave little room, the next due time is the last column to be dropped.
     let has_due_times = keys.iter().any(|key| overview.schedule_of(key).is_some());
     let columns = [
-        column("KEY", WHOLE, 0),
-        column("LAST OK", WHOLE, u8::from(has_due_times)).in_zone(overview.now),
-        column("HOST", WHOLE, 3),
-        column("TOOK", WHOLE, 4),
-        column("NEXT DUE", WHOLE, 0),
-        column("LAST RUN", WHOLE, 2),
+        column("KEY", KEEP_WHOLE, 0),
+        column("LAST OK", KEEP_WHOLE, u8::from(has_due_times)).with_zone_in_header(overview.now),
+        column("HOST", KEEP_WHOLE, 3),
+        column("TOOK", KEEP_WHOLE, 4),
+        column("NEXT DUE", KEEP_WHOLE, 0),
+        column("LAST RUN", KEEP_WHOLE, 2),
     ];
 
     let rows = keys.iter().map(|key| {
         let facts = overview.facts(key);
-        let run = facts.success();
+        let run = facts.last_success();
         let failure = facts.past.last.as_deref().filter(|last| !last.succeeded());
         let ending = failure.map(|run| facts.past.resolution.as_deref().unwrap_or(run));
         let last_ok = match &run {
-            Some(run) => Some(moment(run.at, overview.now)),
+            Some(run) => Some(format_time(run.at, overview.now)),
             // In a pipe, the columns are for programs.
             None if screen.is_some() && facts.schedule.is_some() => Some("never".to_owned()),
             None => None,
@@ -415,9 +416,9 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
             Some(key.to_string()),
             last_ok,
             run.as_ref().map(|run| run.host.clone()),
-            run.and_then(|run| run.took).map(rough),
-            facts.next_due().map(|at| moment(at, overview.now)),
-            ending.map(outcome),
+            run.and_then(|run| run.took).map(format_duration),
+            facts.next_due().map(|at| format_time(at, overview.now)),
+            ending.map(outcome_label),
         ];
         let tone = if overview.diagnoses.contains_key(*key) {
             Tone::Bad

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use super::{idle_state, state_of_service};
 use crate::health::Overview;
-use crate::lock::{Holder, Key, Kind, SHARED, State};
+use crate::lock::{Holder, Key, Kind, SHARED_SLOT_COUNT, State};
 use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone};
-use crate::output::sentences::{at_host, end_of, frequency};
-use crate::output::table::{self, TableColumn, WHOLE, column};
-use crate::output::text::{moment_in_zone, rough};
+use crate::output::sentences::{format_end_time, format_frequency, user_at_host};
+use crate::output::table::{self, KEEP_WHOLE, TableColumn, column};
+use crate::output::text::{format_duration, format_time_with_zone};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
 
@@ -29,7 +29,7 @@ const STATES: [&str; 9] = [
     "held", "revoked", "down", "overdue", "expired", "stopped", "blocked", "closed", "idle",
 ];
 
-fn word(state: State) -> &'static str {
+fn state_label(state: State) -> &'static str {
     match state {
         State::Closing | State::Done => "closed",
         other => other.as_str(),
@@ -37,7 +37,7 @@ fn word(state: State) -> &'static str {
 }
 
 /// Returns all lines, those in trouble first.
-pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
+pub(super) fn lock_lines(overview: &Overview) -> Vec<LockLine<'_>> {
     let new = |key, state, rows, schedule| LockLine {
         key,
         state,
@@ -58,7 +58,7 @@ pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
         let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in overview.rows_of(key) {
             if row.state != State::Done || schedule.is_none() {
-                states.entry(word(row.state)).or_default().push(row);
+                states.entry(state_label(row.state)).or_default().push(row);
             }
         }
         for (state, mut rows) in states {
@@ -82,7 +82,7 @@ pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
 }
 
 /// Returns the number of locks in each state: `2 held, 1 idle`.
-pub(super) fn counts(lines: &[LockLine<'_>]) -> String {
+pub(super) fn format_state_counts(lines: &[LockLine<'_>]) -> String {
     let mut counts = Vec::new();
     for state in STATES {
         let count: usize = lines
@@ -107,7 +107,7 @@ pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<
 pub(super) fn table_with_due_times(lines: &[LockLine<'_>], overview: &Overview) -> String {
     let mut columns = columns();
     let full_length = columns.len();
-    columns.push(column("NEXT DUE", WHOLE, 0));
+    columns.push(column("NEXT DUE", KEEP_WHOLE, 0));
 
     let rows = lines.iter().map(|line| {
         let (mut cells, tone) = row(line, overview);
@@ -128,17 +128,17 @@ fn next_due(line: &LockLine<'_>, overview: &Overview) -> Option<String> {
         return None;
     }
     let at = overview.facts(line.key).next_due()?;
-    Some(moment_in_zone(at, overview.now))
+    Some(format_time_with_zone(at, overview.now))
 }
 
 fn columns() -> Vec<TableColumn> {
     vec![
         column("", 1, 0),
-        column("KEY", WHOLE, 0),
+        column("KEY", KEEP_WHOLE, 0),
         column("STATE", 7, 0),
         column("FOR", 7, 0),
         column("ALIVE", 7, 0),
-        column("HOLDER", WHOLE, 0),
+        column("HOLDER", KEEP_WHOLE, 0),
         column("WAIT", 4, 2),
         column("SKIP", 4, 3),
         column("USUAL", 6, 4),
@@ -156,21 +156,21 @@ fn row(line: &LockLine<'_>, overview: &Overview) -> (Vec<String>, Tone) {
     };
     let name = match line.rows.first().map_or(0, |row| row.slots) {
         0 | 1 => line.key.to_string(),
-        SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
+        SHARED_SLOT_COUNT => format!("{} ({} shared)", line.key, line.rows.len()),
         slots => format!("{} {}/{slots}", line.key, line.rows.len()),
     };
 
     let mut cells = vec![mark.to_owned(), name, line.state.to_owned()];
-    cells.extend(details(line, overview));
+    cells.extend(detail_cells(line, overview));
     (cells, tone)
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.
-pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
-    let at = moment_in_zone(schedule.job.since(), now);
-    let every = frequency(schedule);
+pub(crate) fn describe_last_success(schedule: &ScheduleState, now: HostTime) -> String {
+    let at = format_time_with_zone(schedule.job.done_or_created_at(), now);
+    let every = format_frequency(schedule);
     if let Some(resolution) = &schedule.job.records.resolution {
-        let at = moment_in_zone(resolution.at, now);
+        let at = format_time_with_zone(resolution.at, now);
         return format!("resolved {at}, due {every}");
     }
 
@@ -181,33 +181,44 @@ pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
 }
 
 /// Returns the cells after the state. Without a holder, the last one takes the rest of the line.
-fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
+fn detail_cells(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     if let Some(schedule) = line.schedule {
-        let age = schedule.job.late().unwrap_or(schedule.job.age());
-        return vec![rough(age), last_success(schedule, overview.now)];
+        let age = schedule
+            .job
+            .overdue_by()
+            .unwrap_or(schedule.job.time_since_done_or_created());
+        return vec![
+            format_duration(age),
+            describe_last_success(schedule, overview.now),
+        ];
     }
     let [row, others @ ..] = &line.rows[..] else {
         let Some(service) = overview.services.get(line.key) else {
             return vec![String::new()];
         };
-        let down_for = rough(service.now.since(service.down_since()));
+        let down_for = format_duration(service.now.since(service.down_since()));
         return vec![
             down_for,
             format!("a service, last on {}", service.last_run().host),
         ];
     };
 
-    let who = at_host(&row.claimant);
+    let who = user_at_host(&row.claimant);
     let note = row.claimant.note.clone();
-    let until = |why| vec![format!("until {}, {why}", end_of(row, overview.now))];
-    let silence = line.rows.iter().map(|row| row.silent()).max();
+    let until = |why| {
+        vec![format!(
+            "until {}, {why}",
+            format_end_time(row, overview.now)
+        )]
+    };
+    let silence = line.rows.iter().map(|row| row.time_since_renewal()).max();
     let alive = match row.state {
         State::Blocked if row.has_no_end() => return vec![note.unwrap_or(format!("by {who}"))],
         State::Blocked => return until(note.unwrap_or(format!("by {who}"))),
         State::Closing | State::Done => return until(format!("after a run by {who}")),
         State::Expired => "silent".to_owned(),
         _ if row.kind == Kind::Acquire => "manual".to_owned(),
-        _ => format!("{} ago", rough(silence.unwrap_or_default())),
+        _ => format!("{} ago", format_duration(silence.unwrap_or_default())),
     };
 
     let holders = match others.len() {
@@ -219,7 +230,10 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     let skipped = blank_if_zero(overview.skips.get(line.key).copied().unwrap_or(0));
     let usual = match facts.service {
         Some(_) => "always".to_owned(),
-        None => facts.usual().map(rough).unwrap_or_default(),
+        None => facts
+            .usual_duration()
+            .map(format_duration)
+            .unwrap_or_default(),
     };
     let command = match row.kind {
         Kind::Run => shown_command(&row.claimant.command),
@@ -232,7 +246,7 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     };
 
     vec![
-        rough(row.held),
+        format_duration(row.held),
         alive,
         holders,
         waiting,

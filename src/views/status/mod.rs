@@ -6,11 +6,12 @@ mod list;
 mod locks;
 
 pub(crate) use self::card::{
-    INDENT, card, headline, paragraph, paragraph_with, remark, short_cards,
+    INDENT, diagnosis_paragraph, diagnosis_paragraph_with, headline, render_card, render_remark,
+    short_cards,
 };
 pub(crate) use self::json::{Diagnosed, ScheduleJson, ServiceJson};
-pub(crate) use self::list::{KeyedLine, lines, list_text};
-pub(super) use self::locks::last_success;
+pub(crate) use self::list::{KeyedLine, keyed_lines, list_text};
+pub(super) use self::locks::describe_last_success;
 use crate::schedule::ScheduleState;
 
 /// Returns the state of a scheduled key that nobody holds.

@@ -5,7 +5,7 @@ use crate::health::Overview;
 use crate::health::tests::{dated, overview_of};
 use crate::lock::Key;
 use crate::output::Screen;
-use crate::output::text::moment_in_zone;
+use crate::output::text::format_time_with_zone;
 
 const STUCK: &str = "daily, ok 3d, held 2d, waiter";
 const WELL: &str = "daily, ok 5h, done";
@@ -61,7 +61,7 @@ Also 41 idle, all on time: dblock status --all
             "{whole}"
         );
     }
-    let keyed = lines(&overview, screen(80))
+    let keyed = keyed_lines(&overview, screen(80))
         .into_iter()
         .filter_map(|(key, line)| Some((key?, line)));
     assert_eq!(
@@ -127,7 +127,7 @@ fn names_stay_whole_while_other_columns_can_go() {
 /// Returns the next due time of a daily job whose last success, of 50m, ended whole days ago.
 fn after_a_failure(overview: &Overview) -> String {
     let rest_of_day = Duration::from_secs(86_400 - 50 * 60);
-    moment_in_zone(overview.now + rest_of_day, overview.now)
+    format_time_with_zone(overview.now + rest_of_day, overview.now)
 }
 
 fn card_of(scenario: &str) -> String {
@@ -136,7 +136,7 @@ fn card_of(scenario: &str) -> String {
     overview
         .outputs
         .insert(key.clone(), "one\n\x1b[2Jtwo".into());
-    card(&key, &overview, None, None)
+    render_card(&key, &overview, None, None)
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn a_narrow_screen_never_cuts_a_command() {
 #[test]
 fn a_key_that_nobody_used_may_be_misspelt() {
     let key = Key::from_store("nightly".into());
-    let card = |similar| card(&key, &Overview::default(), similar, None);
+    let card = |similar| render_card(&key, &Overview::default(), similar, None);
     assert_eq!(card(None), "nightly: never seen\n");
     assert_eq!(
         card(Some("nightly-etl")),
@@ -220,7 +220,7 @@ fn the_whole_list_has_the_next_due_time_of_every_job() {
 fn a_card_without_output_says_where_to_look() {
     let card = |scenario| {
         let overview = overview_of(&[("k", scenario)]);
-        card(&Key::from_store("k".into()), &overview, None, screen(80))
+        render_card(&Key::from_store("k".into()), &overview, None, screen(80))
     };
     let hint = "  output    look in cron's mail, the entry's redirection or the job's log on
             web-2

@@ -7,21 +7,21 @@ use anstyle::Style;
 use super::status::{INDENT, KeyedLine};
 use crate::lock::Key;
 use crate::output::screen::{Screen, Tone, shortened, width, without_colors, wrapped};
-use crate::output::text::{plain, rough};
+use crate::output::text::{format_duration, sanitize};
 use crate::system::clock::Tick;
 use crate::system::keyboard::Press;
 
 /// Switches to the alternate screen, and hides the cursor.
-pub(crate) const ENTER: &str = "\x1b[?1049h\x1b[?25l";
+pub(crate) const ENTER_ALTERNATE_SCREEN: &str = "\x1b[?1049h\x1b[?25l";
 /// Undoes [`ENTER`]. The newline is for terminals without an alternate screen.
-pub(crate) const LEAVE: &str = "\n\x1b[?25h\x1b[?1049l";
+pub(crate) const LEAVE_ALTERNATE_SCREEN: &str = "\n\x1b[?25h\x1b[?1049l";
 
 /// The age at which a snapshot is marked as out of date.
-const STALE: Duration = Duration::from_secs(3);
+const STALE_AFTER: Duration = Duration::from_secs(3);
 /// Lines that stay on top of a scrolled list: the summary and the table's header.
-const PINNED: usize = 2;
+const PINNED_LINES: usize = 2;
 /// Marks a line that continues the one above by wrapping. The sequence has no effect.
-const CONTINUED: &str = "\x1b[m";
+const CONTINUATION_MARK: &str = "\x1b[m";
 
 /// The result of one poll of the store.
 pub(crate) enum WatchContent {
@@ -53,7 +53,7 @@ impl WatchView {
     }
 
     /// Returns the key whose card is open.
-    pub(crate) fn opened(&self) -> Option<&Key> {
+    pub(crate) fn opened_key(&self) -> Option<&Key> {
         self.card.as_ref().map(|card| &card.key)
     }
 
@@ -70,22 +70,22 @@ impl WatchView {
                     card.read_at = Some(at);
                 }
             }
-            Err(fault) => self.fault = Some(plain(&fault)),
+            Err(fault) => self.fault = Some(sanitize(&fault)),
         }
     }
 
     /// Shows a warning until the next update, unless there is an error to show.
     pub(crate) fn warn(&mut self, warning: &str) {
-        self.fault.get_or_insert(plain(warning));
+        self.fault.get_or_insert(sanitize(warning));
     }
 
     /// Handles a key press. Returns `false` if the user quits.
-    pub(crate) fn press(&mut self, press: Press) -> bool {
+    pub(crate) fn handle_press(&mut self, press: Press) -> bool {
         use Press::{Backspace, Enter, Escape, Left, Letter, Right};
         let list = &mut self.list;
         match (press, &mut self.card) {
-            (Letter(letter), _) if self.typing => list.edit(|filter| filter.push(letter)),
-            (Backspace, _) if self.typing => list.edit(String::pop),
+            (Letter(c), _) if self.typing => list.edit_filter(|filter| filter.push(c)),
+            (Backspace, _) if self.typing => list.edit_filter(String::pop),
             (Enter | Right, _) if self.typing => self.typing = false,
             (Letter('q' | 'Q'), _) => return false,
             (Letter('/'), _) => {
@@ -95,26 +95,26 @@ impl WatchView {
             (Escape | Left | Backspace, Some(_)) => self.card = None,
             (Escape, None) if self.typing || !list.filter.is_empty() => {
                 self.typing = false;
-                list.edit(String::clear);
+                list.edit_filter(String::clear);
             }
             (Enter | Right, None) => {
-                self.card = list.key(list.selected).cloned().map(OpenCard::new)
+                self.card = list.key_at(list.selected).cloned().map(OpenCard::new)
             }
-            (_, Some(card)) => card.top = moved(card.top, press, self.page),
-            (_, None) => list.select(moved(list.selected, press, self.page)),
+            (_, Some(card)) => card.top = position_after_press(card.top, press, self.page),
+            (_, None) => list.select(position_after_press(list.selected, press, self.page)),
         }
         true
     }
 
     /// Returns one text for each line of the screen.
-    pub(crate) fn frame(&mut self, screen: Screen, now: Tick) -> Vec<String> {
+    pub(crate) fn render_frame(&mut self, screen: Screen, now: Tick) -> Vec<String> {
         let warnings = self.warnings(screen, now);
         let room = screen.height.saturating_sub(warnings.len() + 1).max(1);
-        self.page = room.saturating_sub(PINNED).max(1);
+        self.page = room.saturating_sub(PINNED_LINES).max(1);
 
         let (mut lines, below) = match &mut self.card {
-            Some(card) => card.window(room, screen.width),
-            None => self.list.window(room, screen.width),
+            Some(card) => card.visible_lines(room, screen.width),
+            None => self.list.visible_lines(room, screen.width),
         };
         lines.resize(room, String::new());
         lines.extend(warnings);
@@ -146,8 +146,11 @@ impl WatchView {
 
         match read_at.map(|at| now - at) {
             None => lines.push("Waiting for the store".to_owned()),
-            Some(age) if age >= STALE => {
-                let text = format!("This {what} is {} old: waiting for the store", rough(age));
+            Some(age) if age >= STALE_AFTER => {
+                let text = format!(
+                    "This {what} is {} old: waiting for the store",
+                    format_duration(age)
+                );
                 lines.push(Tone::Bad.paint(&text, Some(screen)));
             }
             Some(_) => {}
@@ -156,7 +159,7 @@ impl WatchView {
     }
 
     fn footer(&self, below: usize, screen: Screen) -> String {
-        let filter = plain(&self.list.filter);
+        let filter = sanitize(&self.list.filter);
         let (mut left, keys) = match &self.card {
             Some(_) => (String::new(), "↑↓ scroll  Esc back  q quit"),
             None if self.typing => (format!("/{filter}_  "), "Enter keep  Esc clear"),
@@ -175,7 +178,7 @@ impl WatchView {
 }
 
 /// Returns the position after a key press. The letters are those of less(1).
-fn moved(place: usize, press: Press, page: usize) -> usize {
+fn position_after_press(place: usize, press: Press, page: usize) -> usize {
     match press {
         Press::Up | Press::Letter('k') => place.saturating_sub(1),
         Press::Down | Press::Letter('j') => place.saturating_add(1),
@@ -189,10 +192,10 @@ fn moved(place: usize, press: Press, page: usize) -> usize {
 
 /// Returns the output that turns one frame into the next (ECMA-48: CUP, EL). Unchanged lines are
 /// not written again, so that the mouse can select a command.
-pub(crate) fn changes(before: &[String], after: &[String]) -> String {
+pub(crate) fn frame_diff(before: &[String], after: &[String]) -> String {
     let mut text = String::new();
     let mut rows = 0..0;
-    for lines in after.chunk_by(|_, next| next.starts_with(CONTINUED)) {
+    for lines in after.chunk_by(|_, next| next.starts_with(CONTINUATION_MARK)) {
         rows = rows.end..rows.end + lines.len();
         if before.get(rows.clone()) != Some(lines) {
             for row in rows.clone().rev() {
@@ -210,7 +213,7 @@ fn erase_row(row: usize) -> String {
 }
 
 /// Returns the output that replaces the whole screen with a text (ECMA-48: CUP, EL, ED).
-pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
+pub(crate) fn full_redraw(text: &str, screen: Screen) -> String {
     let lines: String = text
         .lines()
         .take(screen.height - 1)
@@ -221,7 +224,7 @@ pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
 
 /// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
 /// with a newline in it would run half of the command.
-fn folded(line: &str, columns: usize) -> Vec<String> {
+fn wrap_card_line(line: &str, columns: usize) -> Vec<String> {
     let is_command = line
         .get(INDENT..)
         .is_some_and(|value| value.starts_with("dblock ") || value.starts_with("cd "));
@@ -232,13 +235,13 @@ fn folded(line: &str, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let mut last = String::new();
     let mut used = 0;
-    for letter in line.split_inclusive(|_| true) {
-        if used + width(letter) > columns {
-            lines.push(std::mem::replace(&mut last, CONTINUED.to_owned()));
+    for c in line.split_inclusive(|_| true) {
+        if used + width(c) > columns {
+            lines.push(std::mem::replace(&mut last, CONTINUATION_MARK.to_owned()));
             used = 0;
         }
-        last += letter;
-        used += width(letter);
+        last += c;
+        used += width(c);
     }
     lines.push(last);
     lines
@@ -260,7 +263,7 @@ struct List {
 }
 
 impl List {
-    fn key(&self, row: usize) -> Option<&Key> {
+    fn key_at(&self, row: usize) -> Option<&Key> {
         let place = *self.rows.get(row)?;
         let (key, _) = &self.shown[place];
         key.as_ref()
@@ -275,7 +278,7 @@ impl List {
     fn update(&mut self, lines: Vec<KeyedLine>, at: Tick) {
         let before = self.selected;
         let key = if before > 0 {
-            self.key(before).cloned()
+            self.key_at(before).cloned()
         } else {
             None
         };
@@ -285,12 +288,12 @@ impl List {
         self.apply_filter();
 
         let nearest = (0..self.rows.len())
-            .filter(|row| self.key(*row) == key.as_ref())
+            .filter(|row| self.key_at(*row) == key.as_ref())
             .min_by_key(|row| row.abs_diff(before));
         self.select(nearest.unwrap_or(before));
     }
 
-    fn edit<T>(&mut self, change: impl FnOnce(&mut String) -> T) {
+    fn edit_filter<T>(&mut self, change: impl FnOnce(&mut String) -> T) {
         change(&mut self.filter);
         self.apply_filter();
         self.selected = 0;
@@ -329,9 +332,9 @@ impl List {
     }
 
     /// Scrolls to the selection. Returns the visible lines, and the number of rows below.
-    fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
+    fn visible_lines(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
         let selected = self.rows.get(self.selected).copied();
-        let pinned = if room > PINNED { PINNED } else { 0 };
+        let pinned = if room > PINNED_LINES { PINNED_LINES } else { 0 };
         self.scroll_to(selected.unwrap_or(0), room, pinned);
 
         let end = self.shown.len().min(self.top + room);
@@ -353,7 +356,7 @@ impl List {
             }
         }
         if selected.is_none() && !self.filter.is_empty() {
-            lines.push(format!("No key contains \"{}\".", plain(&self.filter)));
+            lines.push(format!("No key contains \"{}\".", sanitize(&self.filter)));
         }
 
         let below = self.rows.iter().filter(|place| **place >= end).count();
@@ -393,7 +396,7 @@ struct OpenCard {
 impl OpenCard {
     fn new(key: Key) -> Self {
         Self {
-            text: plain(key.as_str()),
+            text: sanitize(key.as_str()),
             key,
             read_at: None,
             top: 0,
@@ -401,11 +404,11 @@ impl OpenCard {
     }
 
     /// Returns the visible lines, and the number of lines below.
-    fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
+    fn visible_lines(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
         let lines: Vec<String> = self
             .text
             .lines()
-            .flat_map(|line| folded(line, columns))
+            .flat_map(|line| wrap_card_line(line, columns))
             .collect();
         let hidden = lines.len().saturating_sub(room);
         self.top = self.top.min(hidden);

@@ -39,13 +39,17 @@ fn fleet() -> WatchView {
 
 /// Types, and returns the screen with `>` in front of the selection.
 fn after(view: &mut WatchView, input: &str) -> Vec<String> {
-    assert!(decode(input).into_iter().all(|press| view.press(press)));
+    assert!(
+        decode(input)
+            .into_iter()
+            .all(|press| view.handle_press(press))
+    );
     let bare = |line: &String| {
         without_colors(&line.replace("\x1b[7m", ">"))
             .trim_end()
             .to_owned()
     };
-    view.frame(SCREEN, at(0)).iter().map(bare).collect()
+    view.render_frame(SCREEN, at(0)).iter().map(bare).collect()
 }
 
 #[test]
@@ -87,10 +91,10 @@ fn the_filter_takes_every_letter() {
     );
     assert_eq!(after(&mut view, "j")[1], "No key contains \"Qj\".");
     after(&mut view, "\x7f\r\r");
-    assert_eq!(view.opened(), Some(&key("queue")));
+    assert_eq!(view.opened_key(), Some(&key("queue")));
     assert_eq!(after(&mut view, "\x1b")[2], ">queue");
     assert_eq!(after(&mut view, "\x1b")[2], ">a");
-    assert!(!view.press(Press::Letter('q')));
+    assert!(!view.handle_press(Press::Letter('q')));
 }
 
 #[test]
@@ -109,14 +113,14 @@ fn a_card_scrolls_and_ignores_the_late_answer_about_another_key() {
 #[test]
 fn an_old_list_says_so() {
     let mut view = view_of("report");
-    assert!(!view.frame(SCREEN, at(2)).concat().contains("old"));
+    assert!(!view.render_frame(SCREEN, at(2)).concat().contains("old"));
     view.update(Err("no answer".to_owned()), at(60));
-    let text = view.frame(SCREEN, at(65)).concat();
+    let text = view.render_frame(SCREEN, at(65)).concat();
     for part in ["report", "no answer", "This list is 1m 5s old"] {
         assert!(text.contains(part), "{text}");
     }
     view.update(Ok(list("report")), at(66));
-    assert_eq!(view.frame(SCREEN, at(66))[21..23], ["", ""]);
+    assert_eq!(view.render_frame(SCREEN, at(66))[21..23], ["", ""]);
 }
 
 #[test]
@@ -130,15 +134,15 @@ fn every_frame_fits_its_screen() {
         let mut view = fleet();
         view.update(Err("日本語 and more".to_owned()), at(0));
         for press in decode("jj Gk\rG\x1b/4\rG/x\r\rj\x1b") {
-            view.press(press);
-            let frame = view.frame(screen, at(9));
+            view.handle_press(press);
+            let frame = view.render_frame(screen, at(9));
             assert_eq!(frame.len(), height);
             assert!(
                 frame
                     .iter()
                     .all(|line| width(&without_colors(line)) <= columns)
             );
-            assert_eq!(changes(&frame, &view.frame(screen, at(9))), "");
+            assert_eq!(frame_diff(&frame, &view.render_frame(screen, at(9))), "");
         }
     }
 }
@@ -149,7 +153,7 @@ fn a_long_command_is_written_in_one_piece() {
     let mut view = WatchView::new(Some(key("a")));
     let text = format!("  do now    {command}\nnext");
     view.update(Ok(WatchContent::Card(key("a"), text)), at(0));
-    let written = changes(&[], &view.frame(SCREEN, at(0))).replace(CONTINUED, "");
+    let written = frame_diff(&[], &view.render_frame(SCREEN, at(0))).replace(CONTINUATION_MARK, "");
     assert!(
         written.contains(&format!("{command}\x1b[4H\x1b[Knext")),
         "{written:?}"

@@ -3,15 +3,15 @@
 
 use super::rules::{Rule, redirects_as_in_bash};
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::check::scripts::{commands, has_work, starts};
-use crate::crontab::host::{CronHost, need_of_shell};
+use crate::crontab::check::scripts::{commands, has_work, starts_one_of};
+use crate::crontab::host::{CronHost, shell_requirement};
 use crate::crontab::judge::roles::{FILTERS, is_test};
 use crate::crontab::read::command::are_plain_words;
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{is_among, shell_call, steps};
+use crate::crontab::read::steps::{is_among, parse_shell_call, parse_steps};
 use crate::crontab::read::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
 use crate::masking::without_likely_passwords;
 
@@ -27,10 +27,10 @@ struct Replacement {
 }
 
 /// Returns the entry with the same key, and with its secrets masked.
-pub(super) fn corrected(
+pub(super) fn corrected_entry(
     rule: Rule,
     job: &JobLine<'_>,
-    locked: &Locked<'_>,
+    locked: &LockedCommand<'_>,
     host: &dyn CronHost,
 ) -> Option<String> {
     let [shell, option, script] = locked.command else {
@@ -40,13 +40,13 @@ pub(super) fn corrected(
         return None;
     }
 
-    let text = unquoted(job.written(script))?;
-    let tokens = shell::tokens(&text)?;
+    let text = unquoted(job.source_text(script))?;
+    let tokens = shell::tokenize(&text)?;
     let list = syntax::parse(&tokens)?;
-    let work = plain_work(&list)?;
+    let work = pipelines_after_preparation(&list)?;
 
     let mut new = Replacement {
-        shell: job.written(shell).to_owned(),
+        shell: job.source_text(shell).to_owned(),
         script: text.clone(),
         on_success: None,
     };
@@ -66,29 +66,35 @@ pub(super) fn corrected(
         _ => return None,
     }
 
-    let entry = new.entry(job, locked, host);
+    let entry = new.format_entry(job, locked, host);
     // A message would show a tab, or a letter in another encoding, as something else.
-    let survives_printing = entry.chars().all(|it| it == ' ' || it.is_ascii_graphic());
+    let survives_printing = entry.chars().all(|c| c == ' ' || c.is_ascii_graphic());
     survives_printing.then_some(entry)
 }
 
 /// Returns the pipelines that follow any `cd` or the like, if the script has nothing else.
-fn plain_work<'a>(list: &'a [AndOr<'a>]) -> Option<&'a [Pipeline<'a>]> {
+fn pipelines_after_preparation<'a>(list: &'a [AndOr<'a>]) -> Option<&'a [Pipeline<'a>]> {
     let (last, earlier) = list.split_last()?;
     let is_simple = list.iter().flat_map(commands).all(|command| {
         matches!(command.kind, CommandKind::Simple)
-            && shell_call(command.tokens).is_none()
-            && !steps(command.tokens).iter().any(is_test)
+            && parse_shell_call(command.tokens).is_none()
+            && !parse_steps(command.tokens).iter().any(is_test)
     });
     let earlier_only_prepare = earlier
         .iter()
         .all(|and_or| !and_or.is_in_background && !has_work(and_or.tokens));
-    let has_or = last.pipelines.iter().any(|it| it.runs_on_failure);
+    let has_or = last
+        .pipelines
+        .iter()
+        .any(|pipeline| pipeline.runs_on_failure);
     if !is_simple || !earlier_only_prepare || has_or {
         return None;
     }
 
-    let start = last.pipelines.iter().position(|it| has_work(it.tokens))?;
+    let start = last
+        .pipelines
+        .iter()
+        .position(|pipeline| has_work(pipeline.tokens))?;
     Some(&last.pipelines[start..])
 }
 
@@ -112,7 +118,7 @@ fn in_foreground(text: &str, tokens: &[ShellToken]) -> String {
         }
     }
 
-    let end = match tokens.iter().rfind(|token| !token.is(&["&"])) {
+    let end = match tokens.iter().rfind(|token| !token.is_operator_in(&["&"])) {
         Some(last_word) => last_word.span.end,
         None => text.len(),
     };
@@ -122,8 +128,8 @@ fn in_foreground(text: &str, tokens: &[ShellToken]) -> String {
 fn suits_pipefail(pipeline: &Pipeline<'_>, script: &str) -> bool {
     // The `echo` of dash expands sequences such as `\n`, and that of bash does not.
     let has_escape = script.replace("\\%", "").contains('\\');
-    !starts(pipeline.tokens, PIPE_BREAKERS)
-        && !starts(pipeline.tokens, &FILTERS.join(" "))
+    !starts_one_of(pipeline.tokens, PIPE_BREAKERS)
+        && !starts_one_of(pipeline.tokens, &FILTERS.join(" "))
         && !has_escape
 }
 
@@ -132,11 +138,11 @@ fn shell_with_pipefail<'a>(
     job: &'a JobLine<'_>,
     host: &dyn CronHost,
 ) -> &'a str {
-    let lacks_bash = !host.finds("bash", job.path());
+    let lacks_bash = !host.finds_program("bash", job.path());
     let is_ash = job.format == Format::Busybox && lacks_bash;
     if is_among("ash bash", shell.file_name()) || is_ash {
-        job.written(shell)
-    } else if lacks_bash && host.finds("/bin/bash", "") {
+        job.source_text(shell)
+    } else if lacks_bash && host.finds_program("/bin/bash", "") {
         "/bin/bash"
     } else {
         "bash"
@@ -147,7 +153,7 @@ fn shell_with_pipefail<'a>(
 /// variables.
 fn suits_hook(ping: &Pipeline<'_>, main: &Pipeline<'_>, script: &[ShellToken]) -> bool {
     let start_of_main = span_of(main.tokens).start;
-    let preparation = &script[..script.partition_point(|it| it.span.start < start_of_main)];
+    let preparation = &script[..script.partition_point(|token| token.span.start < start_of_main)];
     let needs_no_preparation = match preparation {
         [] => true,
         [cd, _, _] => cd.text == "cd" && !ping.tokens.iter().any(ShellToken::has_substitution),
@@ -161,26 +167,35 @@ fn suits_hook(ping: &Pipeline<'_>, main: &Pipeline<'_>, script: &[ShellToken]) -
 }
 
 impl Replacement {
-    fn entry(&self, job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> String {
+    fn format_entry(
+        &self,
+        job: &JobLine<'_>,
+        locked: &LockedCommand<'_>,
+        host: &dyn CronHost,
+    ) -> String {
         let span = span_of(locked.command);
         let options = job.command[..span.start].trim_end().trim_end_matches("--");
         let mut command = options.trim_end().to_owned();
         if let Some(hook) = &self.on_success {
             command += &format!(" --on-success {}", quoted(&without_likely_passwords(hook)));
         }
-        command += &format!(" -- {}{}", self.job(job, host), &job.command[span.end..]);
+        command += &format!(
+            " -- {}{}",
+            self.format_job(job, host),
+            &job.command[span.end..]
+        );
 
         let head = job.head.trim_start().replace('\t', " ");
         let entry = [&head, &command, job.tail.trim_end()].concat();
-        let tokens = shell::tokens(&command).unwrap_or_default();
+        let tokens = shell::tokenize(&command).unwrap_or_default();
         without_likely_passwords(&without_piped_password(&entry, &command, &tokens))
     }
 
     /// Returns what follows the `--`. Like a conversion, it has a shell only if it needs one.
-    fn job(&self, job: &JobLine<'_>, host: &dyn CronHost) -> String {
-        let tokens = shell::tokens(&self.script).unwrap_or_default();
+    fn format_job(&self, job: &JobLine<'_>, host: &dyn CronHost) -> String {
+        let tokens = shell::tokenize(&self.script).unwrap_or_default();
         let is_plain = tokens.first().is_some_and(|program| {
-            are_plain_words(&tokens) && need_of_shell(job, &program.text, host).is_none()
+            are_plain_words(&tokens) && shell_requirement(job, &program.text, host).is_none()
         });
         if is_plain && self.shell == job.shell() {
             return self.script.clone();

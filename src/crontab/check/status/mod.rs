@@ -14,30 +14,33 @@ use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::is_dispatcher;
 use crate::crontab::note::Advice;
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
-use crate::crontab::read::steps::steps;
+use crate::crontab::read::locked::LockedCommand;
+use crate::crontab::read::steps::parse_steps;
 use crate::crontab::read::table::Table;
 
 /// Returns at most one remark for each entry. Only the first remark about a rule has the
 /// explanation.
-pub(in crate::crontab) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
+pub(in crate::crontab) fn check_hidden_statuses(
+    table: &Table<'_>,
+    host: &dyn CronHost,
+) -> Vec<Advice> {
     let mut explained = HashSet::new();
     let mut remarks = Vec::new();
     for job in &table.jobs {
-        let Some(locked) = Locked::of(job) else {
+        let Some(locked) = LockedCommand::parse(job) else {
             continue;
         };
-        let Some(rule) = rule_for(job, &locked, host) else {
+        let Some(rule) = rule_broken_by_job(job, &locked, host) else {
             continue;
         };
 
         let mut text = if explained.insert(rule) {
-            format!("{}; {}", problem(rule), explanation(rule))
+            format!("{}; {}", describe_problem(rule), explanation(rule))
         } else {
-            format!("{}, as above", problem(rule))
+            format!("{}, as above", describe_problem(rule))
         };
 
-        let entry = entry::corrected(rule, job, &locked, host);
+        let entry = entry::corrected_entry(rule, job, &locked, host);
         if let Some(entry) = &entry {
             if entry.contains("***") {
                 text += "; replace each *** with the full text it hides";
@@ -54,19 +57,23 @@ pub(in crate::crontab) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost)
     remarks
 }
 
-fn rule_for(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> Option<Rule> {
-    let only_starts_others =
-        locked.value("leftovers") == Some("leave") || is_dispatcher(job, &steps(locked.command));
+fn rule_broken_by_job(
+    job: &JobLine<'_>,
+    locked: &LockedCommand<'_>,
+    host: &dyn CronHost,
+) -> Option<Rule> {
+    let only_starts_others = locked.value("leftovers") == Some("leave")
+        || is_dispatcher(job, &parse_steps(locked.command));
     if only_starts_others || job.cut.is_some() {
         return None;
     }
 
-    scripts::find(locked.command, &|script| {
+    scripts::find_in_scripts(locked.command, &|script| {
         broken_rule(script, host.is_dash(script.shell, job.path()))
     })
 }
 
-fn problem(rule: Rule) -> &'static str {
+fn describe_problem(rule: Rule) -> &'static str {
     match rule {
         Rule::Background => "the job runs in the background",
         Rule::Pipe => "a pipe hides the job's exit status",

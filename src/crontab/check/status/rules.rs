@@ -2,11 +2,11 @@
 //!
 //! The list is closed. These cover what real crontabs have, and any other form gets no remark.
 
-use crate::crontab::check::scripts::{Script, commands, has_work, starts};
+use crate::crontab::check::scripts::{Script, commands, has_work, starts_one_of};
 use crate::crontab::judge::requests::values_of_option;
 use crate::crontab::judge::roles::{Role, asks_for_role, does_work, is_test, role_of_step};
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps};
+use crate::crontab::read::steps::{ShellStep, is_among, parse_shell_call, parse_steps};
 use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -58,16 +58,19 @@ fn has_pipe_after_job(script: Script<'_>) -> bool {
         return false;
     }
 
-    counted(script).any(|and_or| {
+    parts_whose_failure_counts(script).any(|and_or| {
         let Some((last, earlier)) = and_or.pipelines.split_last() else {
             return false;
         };
-        hides_work(last) || earlier.iter().any(|it| hides_work(it) && !ends_in_test(it))
+        hides_status_of_work(last)
+            || earlier
+                .iter()
+                .any(|pipeline| hides_status_of_work(pipeline) && !ends_in_test(pipeline))
     })
 }
 
 /// Returns whether a pipeline does work before its last command, whose status alone counts.
-fn hides_work(pipeline: &Pipeline<'_>) -> bool {
+fn hides_status_of_work(pipeline: &Pipeline<'_>) -> bool {
     pipeline
         .commands
         .iter()
@@ -85,25 +88,30 @@ fn has_later_command(script: Script<'_>) -> bool {
         return false;
     }
 
-    let rank_of_last = rank(last);
-    let mut unguarded =
-        counted(script).filter(|it| !it.is_in_background && !starts(it.tokens, "exit false"));
+    let rank_of_last = likeliest_role(last);
+    let mut unguarded = parts_whose_failure_counts(script)
+        .filter(|part| !part.is_in_background && !starts_one_of(part.tokens, "exit false"));
     unguarded.any(|and_or| {
         // In `rm -f old; /opt/job`, the job is the last command.
-        let is_followed =
-            !std::ptr::eq(and_or, last) && has_work(and_or.tokens) && rank(and_or) >= rank_of_last;
-        has_handler(and_or) || (!script.has_errexit && (is_followed || has_loop(and_or)))
+        let is_followed = !std::ptr::eq(and_or, last)
+            && has_work(and_or.tokens)
+            && likeliest_role(and_or) >= rank_of_last;
+        has_failure_handler(and_or)
+            || (!script.has_errexit && (is_followed || has_loop_ignoring_failure(and_or)))
     })
 }
 
 /// `job && curl URL`
 fn ends_in_ping(script: Script<'_>) -> bool {
-    let Some([earlier @ .., last]) = script.list.last().map(|it| &it.pipelines[..]) else {
+    let Some([earlier @ .., last]) = script.list.last().map(|and_or| &and_or.pipelines[..]) else {
         return false;
     };
 
-    let is_ping = matches!(&steps(last.tokens)[..], [only] if role_of_step(only) == Role::Ping);
-    let mut earlier_steps = earlier.iter().flat_map(|it| steps(it.tokens));
+    let is_ping =
+        matches!(&parse_steps(last.tokens)[..], [only] if role_of_step(only) == Role::Ping);
+    let mut earlier_steps = earlier
+        .iter()
+        .flat_map(|pipeline| parse_steps(pipeline.tokens));
     let follows_job = !last.runs_on_failure
         && earlier_steps.any(|step| does_work(&step) && !asks_for_role(&step));
     is_ping && follows_job && !script.is_failure_ignored
@@ -111,15 +119,15 @@ fn ends_in_ping(script: Script<'_>) -> bool {
 
 /// `curl URL`, which exits with 0 after an HTTP error.
 fn is_curl_without_fail(script: Script<'_>) -> bool {
-    let Some((and_or, command)) = script.first_work() else {
+    let Some((and_or, command)) = script.first_working_command() else {
         return false;
     };
 
     let is_program =
-        matches!(command.kind, CommandKind::Simple) && shell_call(command.tokens).is_none();
+        matches!(command.kind, CommandKind::Simple) && parse_shell_call(command.tokens).is_none();
     is_program
         && script.counts_failure_of(and_or)
-        && steps(command.tokens)
+        && parse_steps(command.tokens)
             .iter()
             .any(is_curl_ignoring_http_errors)
         && !has_job_besides_curl(script)
@@ -138,11 +146,11 @@ fn has_job_besides_curl(script: Script<'_>) -> bool {
 }
 
 /// Returns the parts of a script whose failures are meant to count.
-fn counted(script: Script<'_>) -> impl Iterator<Item = &AndOr<'_>> {
+fn parts_whose_failure_counts(script: Script<'_>) -> impl Iterator<Item = &AndOr<'_>> {
     script
         .list
         .iter()
-        .filter(move |it| script.counts_failure_of(it))
+        .filter(move |and_or| script.counts_failure_of(and_or))
 }
 
 /// Returns whether a script has an `exit` with this text in its argument.
@@ -154,27 +162,27 @@ fn exits_with(script: Script<'_>, text: &str) -> bool {
 }
 
 /// Returns how likely a part of a script is to have the job.
-fn rank(and_or: &AndOr<'_>) -> Option<Role> {
-    steps(and_or.tokens).iter().map(role_of_step).max()
+fn likeliest_role(and_or: &AndOr<'_>) -> Option<Role> {
+    parse_steps(and_or.tokens).iter().map(role_of_step).max()
 }
 
 fn ends_in_test(pipeline: &Pipeline<'_>) -> bool {
-    steps(pipeline.tokens).last().is_some_and(is_test)
+    parse_steps(pipeline.tokens).last().is_some_and(is_test)
 }
 
 /// Returns whether an `||` follows some work.
-fn has_handler(and_or: &AndOr<'_>) -> bool {
+fn has_failure_handler(and_or: &AndOr<'_>) -> bool {
     let from_work = and_or
         .pipelines
         .iter()
-        .skip_while(|it| !has_work(it.tokens) || ends_in_test(it));
-    from_work.skip(1).any(|it| it.runs_on_failure)
+        .skip_while(|pipeline| !has_work(pipeline.tokens) || ends_in_test(pipeline));
+    from_work.skip(1).any(|pipeline| pipeline.runs_on_failure)
 }
 
 /// Returns whether a loop goes on after its work has failed, without an `|| true` that says so.
-fn has_loop(and_or: &AndOr<'_>) -> bool {
+fn has_loop_ignoring_failure(and_or: &AndOr<'_>) -> bool {
     commands(and_or).any(|command| {
         let is_loop = is_among("for until while", &command.tokens[0].text);
-        is_loop && has_work(command.tokens) && !starts(command.tokens, "true :")
+        is_loop && has_work(command.tokens) && !starts_one_of(command.tokens, "true :")
     })
 }

@@ -63,7 +63,7 @@ fn a_usage_error_that_a_variable_causes_or_hides_is_pointed_out_and_is_no_mistak
         let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
         let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
     }
 }
 
@@ -87,7 +87,7 @@ fn true_behind_a_switch_is_a_mistake_where_that_is_certain() {
     for (text, words) in cases(table) {
         let text = text.replace("CALL", CALL);
         let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_one_note(&check(&table, &FakeHost), words, &text);
+        assert_one_note(&find_mistakes(&table, &FakeHost), words, &text);
         if !words.is_empty() {
             assert_eq!(advice_for(&text), [], "{text}");
         }

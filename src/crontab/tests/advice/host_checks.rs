@@ -94,8 +94,8 @@ fn a_check_in_front_of_dblock_is_never_sent_under_the_lock() {
     for (command, words) in cases(table) {
         let text = format!("0 2 * * * {command}");
         let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_one_note(&check(&table, &FakeHost), words, &text);
+        assert_one_note(&find_mistakes(&table, &FakeHost), words, &text);
         assert_eq!(review(&table, &FakeHost), [], "{text}");
-        assert_eq!(advice(&table, &FakeHost), [], "{text}");
+        assert_eq!(collect_advice(&table, &FakeHost), [], "{text}");
     }
 }

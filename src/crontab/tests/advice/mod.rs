@@ -11,7 +11,7 @@ use super::*;
 const START: &str = "0 2 * * * dblock run --every '0 2 * * *' --key ";
 
 fn advice_for(text: &str) -> Vec<Advice> {
-    advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
+    collect_advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
 }
 
 /// Asserts that a crontab gets the advice with these words, and still passes `--strict`.
@@ -19,7 +19,7 @@ fn assert_only_advice(text: &str, words: &str) {
     let notes = Vec::from_iter(advice_for(text).into_iter().map(|it| it.note));
     assert_one_note(&notes, words, text);
     let table = Table::read(text, None, &FakeHost).expect(text);
-    assert_eq!(check(&table, &FakeHost), [], "{text}");
+    assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
     assert_eq!(review(&table, &FakeHost), [], "{text}");
 }
 
@@ -105,9 +105,13 @@ fn a_variable_that_cron_cannot_read_is_pointed_out_and_is_no_mistake() {
         # A="b" c           =>"#;
     for (text, words) in cases(table) {
         let table = Table::read(&text, Some(Format::System), &FakeHost).expect(&text);
-        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        let notes = Vec::from_iter(
+            collect_advice(&table, &FakeHost)
+                .into_iter()
+                .map(|it| it.note),
+        );
         assert_one_note(&notes, words, &text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
         assert_eq!(review(&table, &FakeHost), [], "{text}");
     }
 }
@@ -121,9 +125,13 @@ fn a_zone_that_busybox_ignores_is_pointed_out_and_is_no_mistake() {
     for (entry, words) in cases(table) {
         let text = format!("CRON_TZ=Asia/Tokyo\n{entry}");
         let table = Table::read(&text, Some(Format::Busybox), &FakeHost).expect(&text);
-        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        let notes = Vec::from_iter(
+            collect_advice(&table, &FakeHost)
+                .into_iter()
+                .map(|it| it.note),
+        );
         assert_one_note(&notes, words, &text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
         assert_eq!(review(&table, &FakeHost), [], "{text}");
         assert_eq!(advice_for(&text), [], "{text}");
     }
@@ -170,7 +178,7 @@ fn times_that_cron_refuses_are_pointed_out_and_are_no_mistake() {
         let notes = Vec::from_iter(advice_for(text).into_iter().map(|it| it.note));
         assert_one_note(&notes, "refuse the whole crontab", text);
         let table = Table::read(text, None, &FakeHost).expect(text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
         assert_eq!(review(&table, &FakeHost), [], "{text}");
     }
 }
@@ -205,7 +213,7 @@ fn the_advice_on_a_shared_flock_names_every_entry() {
         .concat();
     let table = Table::read(&text, None, &FakeHost).expect(&text);
     assert_one_note(
-        &shared_flocks(&table, |line| line),
+        &check_shared_flocks(&table, |line| line),
         "those of lines 2, 3",
         &text,
     );
@@ -215,7 +223,7 @@ fn the_advice_on_a_shared_flock_names_every_entry() {
 fn the_advice_on_a_shared_flock_has_the_longest_ttl_of_the_entries() {
     let text = format!("{START}a --ttl 90s -- flock /l a\n{START}b --ttl 5m -- flock /l b\n");
     let table = Table::read(&text, None, &FakeHost).expect(&text);
-    let notes = shared_flocks(&table, |line| line);
+    let notes = check_shared_flocks(&table, |line| line);
     assert_one_note(&notes, "'dblock run --key /l --ttl 5m --wait --'", &text);
 }
 

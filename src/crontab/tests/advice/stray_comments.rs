@@ -15,7 +15,7 @@ fn it_changes_no_locked_entry_and_fails_no_check() {
             assert_eq!(converted(&text, None).expect(&text).text, text);
             let table = Table::read(&text, None, &FakeHost).expect(&text);
             assert!(!table.has_job_to_unlock());
-            assert_eq!(check(&table, &FakeHost), [], "{text}");
+            assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
             assert_eq!(review(&table, &FakeHost), [], "{text}");
             let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
             assert_one_note(&notes, "commented-out entry", &text);

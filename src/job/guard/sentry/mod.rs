@@ -41,7 +41,7 @@ const HEAD_START_MAX: Duration = Duration::from_millis(500);
 /// What the main thread has to do. Orders that have piled up count once.
 #[derive(Debug, Default)]
 pub(super) struct Work {
-    /// List the tree, and call [`Sentry::surveyed`].
+    /// List the tree, and call [`Sentry::on_survey_done`].
     pub(super) survey: bool,
     /// The signals for the processes of that survey that are outside the job's group.
     pub(super) stop_signals: Vec<Sig>,
@@ -75,7 +75,7 @@ struct SentryState {
     /// began.
     held_back: Vec<(Sig, Reach)>,
     held_back_since: Option<Tick>,
-    kill: Kill,
+    kill: KillProgress,
     work: Work,
 }
 
@@ -89,7 +89,7 @@ enum Reach {
 
 /// The progress of the kill. It only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Kill {
+enum KillProgress {
     Nothing,
     Group,
     /// SIGKILL for the tree has been due since this time, and is sent after the held-back signals.
@@ -111,7 +111,7 @@ impl Sentry {
         let for_thread = Arc::clone(&sentry);
         thread::Builder::new()
             .name("lock-sentry".into())
-            .spawn(move || for_thread.stand_guard())
+            .spawn(move || for_thread.run_loop())
             .ok();
         sentry
     }
@@ -132,7 +132,7 @@ impl Sentry {
             may_span_namespaces: false,
             held_back: Vec::new(),
             held_back_since: None,
-            kill: Kill::Nothing,
+            kill: KillProgress::Nothing,
             work: Work::default(),
         };
         Self {
@@ -143,7 +143,7 @@ impl Sentry {
         }
     }
 
-    fn stand_guard(&self) -> io::Result<()> {
+    fn run_loop(&self) -> io::Result<()> {
         loop {
             self.await_events(&[], Duration::MAX)?;
             let has_to_leave = self.step()?.work.leave;
@@ -168,7 +168,7 @@ impl Sentry {
         // `leave` stays set, because the sentry's thread has to see it too.
         state.work.leave = work.leave;
         // Killing the tree takes precedence over a survey.
-        if state.kill == Kill::Tree {
+        if state.kill == KillProgress::Tree {
             work.survey = false;
         }
         Ok(work)
@@ -179,7 +179,7 @@ impl Sentry {
         let mut state = self.state();
         let is_new = may_span_namespaces && !state.may_span_namespaces;
         state.may_span_namespaces = may_span_namespaces;
-        if is_new && matches!(state.kill, Kill::TreeAfterSurvey(_)) {
+        if is_new && matches!(state.kill, KillProgress::TreeAfterSurvey(_)) {
             state.stop_tree();
         }
 
@@ -188,7 +188,7 @@ impl Sentry {
 
     /// Records how many processes a survey found, and sends the signals that were held back for the
     /// survey. Returns whether any signals were held back.
-    pub(super) fn surveyed(&self, processes: usize) -> io::Result<bool> {
+    pub(super) fn on_survey_done(&self, processes: usize) -> io::Result<bool> {
         let mut state = self.state();
         state.processes = processes;
         let have_signals_waited = state.held_back_since.is_some();
@@ -197,8 +197,8 @@ impl Sentry {
 
         match state.kill {
             // The processes that have just become known must not run on during another listing.
-            Kill::Tree => state.targets.signal_all(libc::SIGKILL),
-            Kill::TreeAfterSurvey(_) if is_outdated => state.stop_tree(),
+            KillProgress::Tree => state.targets.signal_all(libc::SIGKILL),
+            KillProgress::TreeAfterSurvey(_) if is_outdated => state.stop_tree(),
             _ if is_outdated => {}
             _ => state.send_held_back(),
         }
@@ -213,11 +213,11 @@ impl Sentry {
     }
 
     /// Returns which processes have to be killed until none is left.
-    pub(super) fn killing(&self) -> Option<Scope> {
+    pub(super) fn kill_scope(&self) -> Option<Scope> {
         match self.state().kill {
-            Kill::Nothing | Kill::TreeAfterSurvey(_) => None,
-            Kill::Group => Some(Scope::Group),
-            Kill::Tree => Some(Scope::Tree),
+            KillProgress::Nothing | KillProgress::TreeAfterSurvey(_) => None,
+            KillProgress::Group => Some(Scope::Group),
+            KillProgress::Tree => Some(Scope::Tree),
         }
     }
 
@@ -292,7 +292,7 @@ impl Sentry {
                     Scope::Tree => state.kill_tree(),
                 }
             }
-            Order::Name => state.work.name_survivors = true,
+            Order::ReportSurvivors => state.work.name_survivors = true,
             Order::Orphan => state.work.orphan = true,
             Order::Leave => state.work.leave = true,
             Order::Start { .. } => {}
@@ -308,7 +308,7 @@ impl Sentry {
             self.channel.send(&GuardMessage::Report(Report::Expired));
         }
 
-        if state.send_by().is_some_and(|at| now >= at) {
+        if state.held_back_deadline().is_some_and(|at| now >= at) {
             state.send_held_back();
             state.targets.continue_if_stopped();
         }
@@ -356,24 +356,24 @@ impl SentryState {
 
     /// Returns when the signals that are held back are sent without a survey: see the table at the
     /// top of this file.
-    fn send_by(&self) -> Option<Tick> {
+    fn held_back_deadline(&self) -> Option<Tick> {
         match self.kill {
-            Kill::TreeAfterSurvey(since) if self.must_see_whole_tree() => {
+            KillProgress::TreeAfterSurvey(since) if self.must_see_whole_tree() => {
                 self.kill_at().max(Some(since + KILL_DELAY))
             }
-            Kill::TreeAfterSurvey(since) => Some(since + KILL_DELAY),
+            KillProgress::TreeAfterSurvey(since) => Some(since + KILL_DELAY),
             _ if self.must_see_whole_tree() => None,
             _ => self.held_back_since.map(|since| since + STOP_SIGNAL_DELAY),
         }
     }
 
     fn wake_at(&self) -> Option<Tick> {
-        let moments = [self.kill_at(), self.survey_at, self.send_by()];
+        let moments = [self.kill_at(), self.survey_at, self.held_back_deadline()];
         moments.into_iter().flatten().min()
     }
 
     fn is_tree_doomed(&self) -> bool {
-        self.kill > Kill::Group
+        self.kill > KillProgress::Group
     }
 
     fn forward(&mut self, sig: Sig, reach: Reach) {
@@ -398,7 +398,7 @@ impl SentryState {
     }
 
     fn kill_group(&mut self) {
-        self.kill = self.kill.max(Kill::Group);
+        self.kill = self.kill.max(KillProgress::Group);
         self.targets.signal_group(libc::SIGKILL);
     }
 
@@ -407,7 +407,7 @@ impl SentryState {
             return;
         }
 
-        self.kill = Kill::TreeAfterSurvey(clock::now());
+        self.kill = KillProgress::TreeAfterSurvey(clock::now());
         self.targets.include_whole_tree();
 
         let is_survey_quick = self.time_to_die() < KILL_DELAY;
@@ -433,12 +433,12 @@ impl SentryState {
         for (sig, reach) in std::mem::take(&mut self.held_back) {
             match reach {
                 Reach::Usual => self.targets.forward(sig),
-                Reach::FirstProcess => self.targets.signal_first(sig),
+                Reach::FirstProcess => self.targets.signal_leader(sig),
             }
         }
 
-        if let Kill::TreeAfterSurvey(_) = self.kill {
-            self.kill = Kill::Tree;
+        if let KillProgress::TreeAfterSurvey(_) = self.kill {
+            self.kill = KillProgress::Tree;
             self.targets.signal_all(libc::SIGKILL);
         }
     }

@@ -74,7 +74,9 @@ impl Scene {
     }
 
     fn finish_survey(&self, processes: usize) -> bool {
-        self.sentry.surveyed(processes).expect("the timer is set")
+        self.sentry
+            .on_survey_done(processes)
+            .expect("the timer is set")
     }
 
     fn find_namespaces(&self, is_found: bool) {
@@ -112,11 +114,11 @@ fn at_the_deadline_the_job_is_stopped_surveyed_and_killed() {
     assert!(scene.wake(DEADLINE).survey);
     assert_eq!(scene.signals(), STOPPED);
     assert!(scene.sentry.is_tree_doomed() && scene.must_outlast_whole_tree());
-    assert_eq!(scene.sentry.killing(), None);
+    assert_eq!(scene.sentry.kill_scope(), None);
 
     scene.finish_survey(3);
     assert_eq!(scene.signals(), KILLED);
-    assert_eq!(scene.sentry.killing(), Some(Scope::Tree));
+    assert_eq!(scene.sentry.kill_scope(), Some(Scope::Tree));
 
     scene.wake(DEADLINE + 1);
     assert_eq!(scene.messages(), ["Report(Expired)"]);
@@ -341,7 +343,7 @@ fn stopping_the_leftovers_spares_a_daemon() {
 
     scene.order(&Order::Kill(Scope::Group), 200);
     assert_eq!(scene.signals(), ["TERM CONT KILL", "TERM CONT KILL", ""]);
-    assert_eq!(scene.sentry.killing(), Some(Scope::Group));
+    assert_eq!(scene.sentry.kill_scope(), Some(Scope::Group));
     assert!(!scene.sentry.is_tree_doomed() && !scene.must_outlast_whole_tree());
 }
 
@@ -353,7 +355,7 @@ fn a_kill_widens_from_the_group_to_the_tree_but_never_narrows() {
     }
     scene.wake(125);
     assert_eq!(scene.signals(), KILLED);
-    assert_eq!(scene.sentry.killing(), Some(Scope::Tree));
+    assert_eq!(scene.sentry.kill_scope(), Some(Scope::Tree));
 }
 
 #[test]

@@ -90,21 +90,21 @@ fn a_blip_is_ridden_out_with_one_warning() {
 fn the_published_expiry_counts_from_the_request() {
     let held = |sent: u64| JobLease::Held(at(sent + 12_000));
     let mut machine = running();
-    assert_eq!(machine.standing(), held(0));
+    assert_eq!(machine.job_lease(), held(0));
     // Sent at 4 s, answered at 5 s: only the send time counts.
     drop(machine.step(Event::Timer, at(4000)));
     drop(machine.step(extended(4000), at(5000)));
-    assert_eq!(machine.standing(), held(4000));
+    assert_eq!(machine.job_lease(), held(4000));
     drop(machine.step(failed(8000), at(8100)));
-    assert_eq!(machine.standing(), held(4000));
+    assert_eq!(machine.job_lease(), held(4000));
     // A job that was asked to end holds its lease until it has.
     drop(machine.step(Event::Signal(Sig::Term), at(8200)));
-    assert_eq!(machine.standing(), held(4000));
+    assert_eq!(machine.job_lease(), held(4000));
     drop(machine.step(Event::JobEnded(Ended::Signaled(15)), at(8300)));
     drop(machine.step(Event::JobGone, at(8300)));
-    assert_eq!(machine.standing(), JobLease::Over);
+    assert_eq!(machine.job_lease(), JobLease::Over);
     drop(machine.step(released(Ok(Released::Released)), at(8400)));
-    assert_eq!(machine.standing(), JobLease::Over);
+    assert_eq!(machine.job_lease(), JobLease::Over);
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_release_is_repeated_and_bounded() {
     let retry = machine.wake_at().expect("a moment");
     assert_eq!(machine.step(Event::Timer, retry), [SUCCEEDED]);
     let give_up = machine.wake_at().expect("a moment");
-    assert_eq!(give_up, at(3000) + line().call_limit() * 2);
+    assert_eq!(give_up, at(3000) + line().call_timeout() * 2);
     let end = machine.step(Event::Timer, give_up);
     assert!(matches!(
         &end[..],

@@ -119,7 +119,7 @@ fn the_job_learns_of_a_loss_before_it_is_asked_to_end() {
     ] {
         let mut machine = running();
         drop(machine.step(event, at(4000)));
-        assert_eq!(machine.standing(), JobLease::Lost);
+        assert_eq!(machine.job_lease(), JobLease::Lost);
     }
     let mut machine = running();
     let actions = machine.step(Event::Timer, at(8400));
@@ -127,13 +127,13 @@ fn the_job_learns_of_a_loss_before_it_is_asked_to_end() {
         actions.contains(&Action::Terminate(Scope::Tree)),
         "{actions:?}"
     );
-    assert_eq!(machine.standing(), JobLease::Lost);
+    assert_eq!(machine.job_lease(), JobLease::Lost);
     // A renewal that comes too late does not undo the loss.
     drop(machine.step(extended(8399), at(8500)));
-    assert_eq!(machine.standing(), JobLease::Lost);
+    assert_eq!(machine.job_lease(), JobLease::Lost);
     drop(machine.step(Event::JobEnded(Ended::Exited(0)), at(8600)));
     drop(machine.step(Event::JobGone, at(8600)));
-    assert_eq!(machine.standing(), JobLease::Lost);
+    assert_eq!(machine.job_lease(), JobLease::Lost);
 }
 
 #[test]

@@ -8,7 +8,7 @@ mod properties;
 mod signals;
 
 use super::*;
-use crate::job::outcome::Accepted;
+use crate::job::outcome::AcceptedStatuses;
 use crate::lease::Timeline;
 use crate::lease::call::Reply;
 use crate::lease::hold::LeasePlan;
@@ -41,7 +41,7 @@ const DROPPED: Action = Action::Release(End::Dropped);
 
 fn plan(timeout: Option<Duration>, leftovers: Leftovers) -> RunPlan {
     RunPlan {
-        accepted: Accepted::default(),
+        accepted: AcceptedStatuses::default(),
         runs_once: false,
         lease: LeasePlan {
             timeline: line(),

@@ -102,7 +102,7 @@ proptest! {
                     _ => {}
                 }
             }
-            match machine.standing() {
+            match machine.job_lease() {
                 JobLease::Held(until) => {
                     prop_assert!(!gone && !finished);
                     prop_assert_eq!(until, line().expires_at(at(last_grant)));

@@ -196,7 +196,10 @@ fn only_a_request_to_stop_ends_the_retries_of_a_release() {
     assert_eq!(machine.wake_at(), Some(at(12_000)));
 
     assert_eq!(machine.step(Event::Signal(Sig::Term), at(2000)), []);
-    assert_eq!(machine.wake_at(), Some(at(1000) + 2 * line().call_limit()));
+    assert_eq!(
+        machine.wake_at(),
+        Some(at(1000) + 2 * line().call_timeout())
+    );
 }
 
 /// Whoever has sent the signal is waiting for dblock to exit.

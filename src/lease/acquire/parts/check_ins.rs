@@ -33,12 +33,12 @@ impl CheckIns {
         }
     }
 
-    pub(crate) fn before_attempt(&self) -> Option<Stage> {
+    pub(crate) fn stage_before_attempt(&self) -> Option<Stage> {
         self.before_attempt
     }
 
     /// Notes that the run stands by, and checks in again after a pause.
-    pub(crate) fn poll(&mut self) {
+    pub(crate) fn begin_polling(&mut self) {
         self.before_attempt = Some(Stage::Polling);
     }
 
@@ -48,7 +48,7 @@ impl CheckIns {
     }
 
     /// Puts a step aside, and returns the stage of the check-in that has to confirm it.
-    pub(crate) fn hold_back(&mut self, pending: Pending) -> Stage {
+    pub(crate) fn set_pending(&mut self, pending: Pending) -> Stage {
         let stage = match &pending {
             Pending::Attempt(_) => Stage::Polling,
             Pending::Grant(grant, _) => Stage::Granted(grant.token),

@@ -24,11 +24,11 @@ pub(crate) struct StoreContact {
 
 impl StoreContact {
     /// Notes a sign of life that does not end a series of errors.
-    pub(crate) fn responded(&mut self) {
+    pub(crate) fn note_response(&mut self) {
         self.has_responded = true;
     }
 
-    pub(crate) fn succeeded(&mut self) {
+    pub(crate) fn note_success(&mut self) {
         self.has_responded = true;
         self.failures = 0;
         self.last_error = None;
@@ -36,8 +36,8 @@ impl StoreContact {
         self.refused_since = None;
     }
 
-    pub(crate) fn returned_rows(&mut self) {
-        self.succeeded();
+    pub(crate) fn note_rows_returned(&mut self) {
+        self.note_success();
         self.has_returned_rows = true;
     }
 
@@ -47,7 +47,7 @@ impl StoreContact {
     }
 
     /// Notes an error that will be retried, and returns the number of errors in a row.
-    pub(crate) fn failed(&mut self, error: StoreError, now: Tick) -> u32 {
+    pub(crate) fn note_failure(&mut self, error: StoreError, now: Tick) -> u32 {
         self.failing_since.get_or_insert(now);
         self.last_error = Some(error);
         self.failures = self.failures.saturating_add(1);
@@ -58,25 +58,25 @@ impl StoreContact {
         self.failing_since
     }
 
-    pub(crate) fn note_pause(&mut self, length: Duration) {
-        self.paused += length;
+    pub(crate) fn note_pause(&mut self, duration: Duration) {
+        self.paused += duration;
     }
 
-    pub(crate) fn paused(&self) -> Duration {
+    pub(crate) fn total_pause(&self) -> Duration {
         self.paused
     }
 
     /// Notes that the store has refused a call.
-    pub(crate) fn refused(&mut self, now: Tick) {
+    pub(crate) fn note_denial(&mut self, now: Tick) {
         self.refused_since.get_or_insert(now);
     }
 
-    pub(crate) fn refused_since(&self) -> Option<Tick> {
+    pub(crate) fn denied_since(&self) -> Option<Tick> {
         self.refused_since
     }
 
     /// Notes the error of a cancelled call, but keeps any earlier error, which is more informative.
-    pub(crate) fn failed_after_cancel(&mut self, error: StoreError) {
+    pub(crate) fn note_failure_after_cancel(&mut self, error: StoreError) {
         self.last_error.get_or_insert(error);
     }
 

@@ -15,7 +15,7 @@ pub(crate) struct KeyView {
     /// When the rows were last requested. Their ages count up to about this moment.
     read_at: Tick,
     /// When a server that is settling after a restart will grant again, as first estimated.
-    settled_at: Option<Tick>,
+    grants_resume_at: Option<Tick>,
 }
 
 impl KeyView {
@@ -24,7 +24,7 @@ impl KeyView {
             holders: Vec::new(),
             holders_seen_at: now,
             read_at: now,
-            settled_at: None,
+            grants_resume_at: None,
         }
     }
 
@@ -46,7 +46,7 @@ impl KeyView {
     }
 
     /// Returns the time until the first holder may expire.
-    pub(crate) fn next_expiry(&self) -> Option<Duration> {
+    pub(crate) fn time_to_next_expiry(&self) -> Option<Duration> {
         self.holders.iter().map(|row| row.remaining).min()
     }
 
@@ -61,7 +61,7 @@ impl KeyView {
     /// Returns how much longer a restarted Redis is settling: it grants nothing until the leases
     /// that it may have lost have expired. Returns `None` if it is not settling, or if an operator
     /// has blocked the key.
-    pub(crate) fn settling(&self) -> Option<Duration> {
+    pub(crate) fn settling_time_left(&self) -> Option<Duration> {
         let block = self
             .holders
             .iter()
@@ -71,11 +71,11 @@ impl KeyView {
 
     /// Notes when a restarted server will grant again. Only the first estimate counts, so a server
     /// that keeps restarting cannot make us wait for ever.
-    pub(crate) fn expect_settled_at(&mut self, moment: Tick) {
-        self.settled_at.get_or_insert(moment);
+    pub(crate) fn expect_grants_to_resume_at(&mut self, moment: Tick) {
+        self.grants_resume_at.get_or_insert(moment);
     }
 
-    pub(crate) fn settled_at(&self) -> Option<Tick> {
-        self.settled_at
+    pub(crate) fn grants_resume_at(&self) -> Option<Tick> {
+        self.grants_resume_at
     }
 }

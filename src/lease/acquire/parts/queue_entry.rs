@@ -33,7 +33,7 @@ impl QueueEntry {
         }
     }
 
-    pub(crate) fn yields(&self) -> bool {
+    pub(crate) fn yields_to_earlier_waiters(&self) -> bool {
         self.yields
     }
 
@@ -46,19 +46,19 @@ impl QueueEntry {
         self.reserved.clear();
     }
 
-    pub(crate) fn defers(&self) -> bool {
+    pub(crate) fn leaves_free_slot_to_others(&self) -> bool {
         self.defers
     }
 
-    pub(crate) fn set_defers(&mut self, defers: bool) {
+    pub(crate) fn set_leaves_free_slot_to_others(&mut self, defers: bool) {
         self.defers = defers;
     }
 
-    pub(crate) fn reserved(&self) -> &[u16] {
+    pub(crate) fn reserved_slots(&self) -> &[u16] {
         &self.reserved
     }
 
-    pub(crate) fn set_reserved(&mut self, slots: Vec<u16>) {
+    pub(crate) fn set_reserved_slots(&mut self, slots: Vec<u16>) {
         self.reserved = slots;
     }
 
@@ -107,7 +107,7 @@ impl QueueEntry {
         self.polls = self.polls.saturating_add(1);
     }
 
-    pub(crate) fn polls(&self) -> u32 {
+    pub(crate) fn poll_count(&self) -> u32 {
         self.polls
     }
 

@@ -30,7 +30,7 @@ impl Retries {
     }
 
     /// Returns how many attempts are made without a pause.
-    pub(crate) fn allowed_at_once(&self, terms: &Terms) -> u32 {
+    pub(crate) fn attempts_without_pause(&self, terms: &Terms) -> u32 {
         if terms.is_shared() || self.has_collided {
             SHARED_RETRIES
         } else {
@@ -38,7 +38,7 @@ impl Retries {
         }
     }
 
-    pub(crate) fn collided(&mut self) {
+    pub(crate) fn note_collision(&mut self) {
         self.has_collided = true;
     }
 

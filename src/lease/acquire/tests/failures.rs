@@ -9,9 +9,9 @@ fn a_waiter_retries_transient_errors() {
     let mut now = at(0);
     let deadlock = || Reply::Acquired(Err(StoreError::Transient("1205".into())));
     while now < at(20_000) {
-        assert!(matches!(machine.answer(now, deadlock(), now), Step::Wait));
+        assert!(matches!(machine.on_reply(now, deadlock(), now), Step::Wait));
         now = machine.wake_at().expect("a moment");
-        request(machine.timer(now));
+        request(machine.on_timer(now));
     }
 }
 
@@ -19,17 +19,17 @@ fn a_waiter_retries_transient_errors() {
 fn read_only_is_retried_within_the_connect_timeout() {
     let read_only = || StoreError::ReadOnly("a replica".into());
     let (mut machine, _) = begin(WaitLimit::None);
-    let step = machine.answer(at(0), Reply::Acquired(Err(read_only())), at(1));
+    let step = machine.on_reply(at(0), Reply::Acquired(Err(read_only())), at(1));
     assert!(matches!(step, Step::End(Refusal::Failed(_))), "at once");
 
     let (mut machine, _) = begin(WaitLimit::Forever);
     let first = Reply::Acquired(Err(StoreError::Transient("the first host".into())));
-    assert!(matches!(machine.answer(at(0), first, at(1)), Step::Wait));
+    assert!(matches!(machine.on_reply(at(0), first, at(1)), Step::Wait));
     let mut now = at(1);
     loop {
         now = machine.wake_at().unwrap_or(now);
-        request(machine.timer(now));
-        match machine.answer(now, Reply::Acquired(Err(read_only())), now) {
+        request(machine.on_timer(now));
+        match machine.on_reply(now, Reply::Acquired(Err(read_only())), now) {
             Step::Wait => {}
             Step::End(Refusal::Failed(StoreError::ReadOnly(_))) => break,
             other => panic!("{other:?}"),
@@ -38,11 +38,11 @@ fn read_only_is_retried_within_the_connect_timeout() {
     assert!(now >= at(5000) && now < at(10_000), "{now:?}");
 
     let (mut machine, _) = begin(WaitLimit::Forever);
-    let step = machine.answer(at(0), busy(SECOND), at(0));
+    let step = machine.on_reply(at(0), busy(SECOND), at(0));
     queueless(&mut machine, step, at(0));
     let now = machine.wake_at().expect("a moment");
-    machine.timer(now);
-    let step = machine.answer(now, Reply::Looked(Err(read_only())), now);
+    machine.on_timer(now);
+    let step = machine.on_reply(now, Reply::Looked(Err(read_only())), now);
     assert!(matches!(step, Step::Wait), "a failover passes");
 }
 
@@ -52,12 +52,12 @@ fn errors_are_retried_until_the_connect_timeout() {
     let mut now = at(0);
     loop {
         let deadlock = Reply::Acquired(Err(StoreError::Transient("1213".into())));
-        match machine.answer(now, deadlock, now) {
+        match machine.on_reply(now, deadlock, now) {
             Step::Wait => now = machine.wake_at().expect("a moment"),
             Step::End(Refusal::Failed(StoreError::Transient(_))) => break,
             other => panic!("{other:?}"),
         }
-        request(machine.timer(now));
+        request(machine.on_timer(now));
     }
     assert!(now >= at(5000) && now < at(6000), "{now:?}");
 }
@@ -69,7 +69,7 @@ fn a_permanent_error_is_final() {
         StoreError::Schema(String::new()),
     ] {
         let (mut machine, _) = begin(WaitLimit::Forever);
-        let step = machine.answer(at(0), Reply::Acquired(Err(error)), at(1));
+        let step = machine.on_reply(at(0), Reply::Acquired(Err(error)), at(1));
         assert!(matches!(step, Step::End(Refusal::Failed(_))));
     }
 }
@@ -78,9 +78,9 @@ fn a_permanent_error_is_final() {
 fn a_server_that_does_not_answer_is_given_up() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     assert_eq!(machine.wake_at(), Some(at(5000)));
-    assert!(matches!(machine.timer(at(5000)), Step::Cancel));
+    assert!(matches!(machine.on_timer(at(5000)), Step::Cancel));
     assert_eq!(machine.wake_at(), Some(at(6000)));
-    let step = machine.timer(at(6000));
+    let step = machine.on_timer(at(6000));
     assert!(matches!(
         step,
         Step::End(Refusal::Failed(StoreError::Unreachable(_)))
@@ -88,32 +88,32 @@ fn a_server_that_does_not_answer_is_given_up() {
 
     // Any row left by the cancelled call is removed.
     let (mut machine, dropped) = begin(WaitLimit::None);
-    assert!(matches!(machine.timer(at(5000)), Step::Cancel));
-    let step = machine.answer(at(0), lost_reply(), at(5100));
+    assert!(matches!(machine.on_timer(at(5000)), Step::Cancel));
+    let step = machine.on_reply(at(0), lost_reply(), at(5100));
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
 
     // A grant that comes too late is released.
     let (mut machine, request) = begin(WaitLimit::None);
-    assert!(matches!(machine.timer(at(5000)), Step::Cancel));
-    let step = machine.answer(at(0), granted(&request), at(5100));
+    assert!(matches!(machine.on_timer(at(5000)), Step::Cancel));
+    let step = machine.on_reply(at(0), granted(&request), at(5100));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
 }
 
 #[test]
 fn the_last_call_of_a_wait_has_time_for_a_login() {
     let (mut machine, _) = begin(WaitLimit::For(10 * SECOND));
-    let step = machine.answer(at(0), busy(30 * SECOND), at(0));
+    let step = machine.on_reply(at(0), busy(30 * SECOND), at(0));
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
     assert_eq!(machine.wake_at(), Some(at(16_000)), "after its sleep");
-    let step = machine.answer(at(0), waited(Turn::Look, 0), at(10_000));
+    let step = machine.on_reply(at(0), waited(Turn::Look, 0), at(10_000));
     assert!(matches!(step, Step::Ask(Call::Look(_))));
     assert_eq!(machine.wake_at(), Some(at(16_000)));
 
     // So has the call that leaves the queue, unless a signal cuts it short.
-    let step = machine.answer(at(10_000), looked_busy(SECOND), at(13_000));
+    let step = machine.on_reply(at(10_000), looked_busy(SECOND), at(13_000));
     assert!(matches!(step, Step::Ask(Call::Forget(..))));
     assert_eq!(machine.wake_at(), Some(at(19_000)));
-    machine.signal(Sig::Term, at(13_500));
+    machine.on_signal(Sig::Term, at(13_500));
     assert_eq!(machine.wake_at(), Some(at(14_500)));
 }
 
@@ -123,9 +123,12 @@ fn a_store_that_comes_up_at_the_last_moment_has_time_for_a_login() {
     let mut now = at(0);
     while now < at(2500) {
         let unavailable = Reply::Acquired(Err(StoreError::Unreachable("refused".into())));
-        assert!(matches!(machine.answer(now, unavailable, now), Step::Wait));
+        assert!(matches!(
+            machine.on_reply(now, unavailable, now),
+            Step::Wait
+        ));
         now = machine.wake_at().expect("a moment");
-        request(machine.timer(now));
+        request(machine.on_timer(now));
     }
     assert_eq!(machine.wake_at(), Some(now + 5 * SECOND));
 }
@@ -133,15 +136,15 @@ fn a_store_that_comes_up_at_the_last_moment_has_time_for_a_login() {
 #[test]
 fn a_waiter_rides_out_an_outage() {
     let (mut machine, _) = begin(WaitLimit::Forever);
-    let step = machine.answer(at(0), busy(SECOND), at(0));
+    let step = machine.on_reply(at(0), busy(SECOND), at(0));
     assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
     let mut now = machine.wake_at().expect("a moment");
-    assert!(matches!(machine.timer(now), Step::Ask(Call::Look(_))));
+    assert!(matches!(machine.on_timer(now), Step::Ask(Call::Look(_))));
     let mut reply = Reply::Looked(Err(StoreError::Unreachable("down".into())));
     for _ in 0..100 {
-        assert!(matches!(machine.answer(now, reply, now), Step::Wait));
+        assert!(matches!(machine.on_reply(now, reply, now), Step::Wait));
         now = machine.wake_at().expect("a moment");
-        request(machine.timer(now));
+        request(machine.on_timer(now));
         reply = Reply::Acquired(Err(StoreError::Unreachable("down".into())));
     }
     assert!(now > at(30_000));
@@ -151,21 +154,21 @@ fn a_waiter_rides_out_an_outage() {
 fn unknown_outcome_is_retried_and_cleaned_up() {
     let (mut machine, first) = begin(WaitLimit::None);
     assert!(matches!(
-        machine.answer(at(0), lost_reply(), at(5)),
+        machine.on_reply(at(0), lost_reply(), at(5)),
         Step::Wait
     ));
     let now = machine.wake_at().expect("a moment");
-    let second = request(machine.timer(now));
+    let second = request(machine.on_timer(now));
     assert_eq!(second.former, std::slice::from_ref(&first.owner));
     assert_ne!(second.owner, first.owner);
     // Its own leftover is not "busy".
     let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
-    let third = request(machine.answer(now, own, now));
+    let third = request(machine.on_reply(now, own, now));
     assert_eq!(third.former, std::slice::from_ref(&first.owner));
     // Before it gives up it removes what it may have left.
-    let step = machine.answer(now, busy(SECOND), now);
+    let step = machine.on_reply(now, busy(SECOND), now);
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [first.owner]));
-    let step = machine.answer(now, Reply::Forgot(Ok(())), now);
+    let step = machine.on_reply(now, Reply::Forgot(Ok(())), now);
     assert!(matches!(step, Step::End(Refusal::Busy(_))));
 }
 
@@ -173,7 +176,7 @@ fn unknown_outcome_is_retried_and_cleaned_up() {
 fn a_row_of_an_own_earlier_attempt_does_not_count_as_busy() {
     let (mut machine, first) = begin(WaitLimit::None);
     let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
-    let second = request(machine.answer(at(0), own, at(5)));
+    let second = request(machine.on_reply(at(0), own, at(5)));
     assert_eq!(second.former, [first.owner]);
 }
 
@@ -184,67 +187,67 @@ fn next_attempt_removes_a_grant_whose_release_failed() {
         panic!("granted");
     };
     let rows = vec![beside(State::Blocked, crate::lock::BLOCK_SLOT, 0)];
-    machine.answer(
+    machine.on_reply(
         at(0),
         Reply::Acquired(Ok(Acquired::Contested(grant, rows))),
         at(1),
     );
     let cut = Reply::Released(Err(StoreError::Unavailable("cut".into())));
-    let step = machine.answer(at(1), cut, at(2));
+    let step = machine.on_reply(at(1), cut, at(2));
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
-    machine.answer(at(2), waited(Turn::Look, 0), at(3));
-    let next = request(machine.answer(at(3), Reply::Looked(Ok(Vec::new())), at(4)));
+    machine.on_reply(at(2), waited(Turn::Look, 0), at(3));
+    let next = request(machine.on_reply(at(3), Reply::Looked(Ok(Vec::new())), at(4)));
     assert_eq!(next.former, [first.owner]);
 }
 
 #[test]
 fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
     let (mut machine, first) = begin(WaitLimit::Forever);
-    machine.answer(at(0), busy(SECOND), at(0));
-    machine.answer(at(0), waited(Turn::Look, 0), at(1000));
+    machine.on_reply(at(0), busy(SECOND), at(0));
+    machine.on_reply(at(0), waited(Turn::Look, 0), at(1000));
     let own = Reply::Looked(Ok(vec![row(&first.owner, SECOND)]));
-    let second = request(machine.answer(at(1000), own, at(1000)));
+    let second = request(machine.on_reply(at(1000), own, at(1000)));
     assert_eq!(second.former, [first.owner]);
 }
 
 #[test]
 fn the_row_of_a_lost_answer_is_removed_although_others_wait_for_it() {
     let (mut machine, lost) = begin(WaitLimit::Forever);
-    machine.answer(at(0), lost_reply(), at(5));
+    machine.on_reply(at(0), lost_reply(), at(5));
     let now = machine.wake_at().expect("a moment");
-    assert!(request(machine.timer(now)).yields);
+    assert!(request(machine.on_timer(now)).yields);
     let own = Reply::Acquired(Ok(Acquired::Queued(vec![row(&lost.owner, SECOND)])));
-    let next = request(machine.answer(now, own, now));
+    let next = request(machine.on_reply(now, own, now));
     assert_eq!((next.former, next.yields), (vec![lost.owner], false));
 }
 
 #[test]
 fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
     let (mut machine, _) = begin(WaitLimit::For(SECOND));
-    let lost = request(machine.answer(at(0), busy(Duration::ZERO), at(0)));
-    machine.answer(at(0), lost_reply(), at(5));
-    request(machine.timer(at(500)));
+    let lost = request(machine.on_reply(at(0), busy(Duration::ZERO), at(0)));
+    machine.on_reply(at(0), lost_reply(), at(5));
+    request(machine.on_timer(at(500)));
     let own = Reply::Acquired(Ok(Acquired::Queued(vec![row(&lost.owner, SECOND)])));
-    let last = request(machine.answer(at(500), own, at(1000)));
+    let last = request(machine.on_reply(at(500), own, at(1000)));
     assert_eq!(last.former, [lost.owner]);
 }
 
 #[test]
 fn signal_ends_the_wait_and_releases_a_late_grant() {
     let (mut machine, _) = begin(WaitLimit::Forever);
-    let step = machine.answer(at(0), busy(SECOND), at(0));
+    let step = machine.on_reply(at(0), busy(SECOND), at(0));
     assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
-    let step = machine.signal(Sig::Term, at(1));
+    let step = machine.on_signal(Sig::Term, at(1));
     assert!(matches!(step, Step::Ask(Call::Forget(_, ids)) if ids.len() == 1));
-    let step = machine.answer(at(1), Reply::Forgot(Ok(())), at(2));
+    let step = machine.on_reply(at(1), Reply::Forgot(Ok(())), at(2));
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Term))));
 
     let (mut machine, request) = begin(WaitLimit::Forever);
-    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
+    assert!(matches!(machine.on_signal(Sig::Int, at(1)), Step::Cancel));
     assert_eq!(machine.wake_at(), Some(at(1001)));
-    let step = machine.answer(at(0), granted(&request), at(500));
+    let step = machine.on_reply(at(0), granted(&request), at(500));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
-    let step = machine.answer(
+    let step = machine.on_reply(
         at(500),
         Reply::Released(Ok(crate::store::Released::Released)),
         at(501),
@@ -253,21 +256,21 @@ fn signal_ends_the_wait_and_releases_a_late_grant() {
 
     // The connection may be dropped just when the lease is released.
     let (mut machine, request) = begin(WaitLimit::Forever);
-    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
-    let step = machine.answer(at(0), granted(&request), at(2));
+    assert!(matches!(machine.on_signal(Sig::Int, at(1)), Step::Cancel));
+    let step = machine.on_reply(at(0), granted(&request), at(2));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
     let cut = Reply::Released(Err(StoreError::Unavailable("killed".into())));
-    let step = machine.answer(at(2), cut, at(3));
+    let step = machine.on_reply(at(2), cut, at(3));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
 
     let (mut machine, dropped) = begin(WaitLimit::Forever);
-    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
-    let step = machine.answer(at(0), lost_reply(), at(300));
+    assert!(matches!(machine.on_signal(Sig::Int, at(1)), Step::Cancel));
+    let step = machine.on_reply(at(0), lost_reply(), at(300));
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
 
     let (mut machine, _) = begin(WaitLimit::Forever);
-    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
-    let step = machine.timer(at(1001));
+    assert!(matches!(machine.on_signal(Sig::Int, at(1)), Step::Cancel));
+    let step = machine.on_timer(at(1001));
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
 }
 
@@ -297,7 +300,7 @@ fn a_batch_of_events_loses_no_call_and_cancels_no_answered_call() {
 fn refuse_until_the_end(mut machine: Acquisition, mut now: Tick) -> Tick {
     loop {
         let refused = Reply::Acquired(Err(StoreError::Denied("1045".into())));
-        match machine.answer(now, refused, now) {
+        match machine.on_reply(now, refused, now) {
             Step::Wait => {}
             Step::Ask(Call::Forget(..)) | Step::End(Refusal::Failed(StoreError::Denied(_))) => {
                 return now;
@@ -307,7 +310,7 @@ fn refuse_until_the_end(mut machine: Acquisition, mut now: Tick) -> Tick {
         let next = machine.wake_at().expect("a moment");
         assert!(next - now <= SECOND, "a changed password is tried soon");
         now = next;
-        request(machine.timer(now));
+        request(machine.on_timer(now));
     }
 }
 
@@ -318,7 +321,7 @@ fn a_waiter_retries_a_refused_login_for_a_minute_within_its_wait() {
         (WaitLimit::For(20 * SECOND), 20_000),
     ] {
         let (mut machine, _) = begin(limit);
-        let step = machine.answer(at(0), busy(30 * SECOND), at(0));
+        let step = machine.on_reply(at(0), busy(30 * SECOND), at(0));
         assert!(matches!(step, Step::Ask(Call::Wait(..))));
         let given_up = refuse_until_the_end(machine, at(1000));
         assert!(
@@ -332,9 +335,9 @@ fn a_waiter_retries_a_refused_login_for_a_minute_within_its_wait() {
 fn a_run_that_may_have_been_granted_the_key_retries_a_refused_login() {
     let (mut machine, _) = begin(WaitLimit::None);
     let cut = Reply::Acquired(Err(StoreError::Unavailable("cut".into())));
-    assert!(matches!(machine.answer(at(0), cut, at(0)), Step::Wait));
+    assert!(matches!(machine.on_reply(at(0), cut, at(0)), Step::Wait));
     let now = machine.wake_at().expect("a moment");
-    request(machine.timer(now));
+    request(machine.on_timer(now));
     assert!(refuse_until_the_end(machine, now) >= at(5000));
 }
 
@@ -346,11 +349,14 @@ fn reading_the_mark_between_failed_attempts_does_not_end_the_outage() {
     let mut now = at(0);
     for _ in 0..10 {
         assert!(matches!(step, Step::Ask(Call::CheckMark(_))), "{step:?}");
-        request(machine.answer(now, Reply::MarkChecked(Ok(None)), now));
-        assert!(matches!(machine.answer(now, lost_reply(), now), Step::Wait));
-        let (_, length) = machine.outage(now).expect("an outage");
+        request(machine.on_reply(now, Reply::MarkChecked(Ok(None)), now));
+        assert!(matches!(
+            machine.on_reply(now, lost_reply(), now),
+            Step::Wait
+        ));
+        let (_, length) = machine.current_outage(now).expect("an outage");
         assert_eq!(length, now - at(0));
         now = machine.wake_at().expect("a moment");
-        step = machine.timer(now);
+        step = machine.on_timer(now);
     }
 }

@@ -7,7 +7,7 @@ use crate::lock::rules::Rows;
 #[test]
 fn a_free_key_is_granted_and_the_lease_counts_from_the_request() {
     let (mut machine, request) = begin(WaitLimit::None);
-    let Step::Granted(won) = machine.answer(at(3), granted(&request), at(900)) else {
+    let Step::Granted(won) = machine.on_reply(at(3), granted(&request), at(900)) else {
         panic!("not won");
     };
     assert_eq!(won.sent, at(3));
@@ -17,9 +17,9 @@ fn a_free_key_is_granted_and_the_lease_counts_from_the_request() {
 #[test]
 fn a_grant_that_has_run_out_is_replaced_once() {
     let (mut machine, first) = begin(WaitLimit::None);
-    let second = request(machine.answer(at(0), granted(&first), at(30_000)));
+    let second = request(machine.on_reply(at(0), granted(&first), at(30_000)));
     assert_eq!(second.former, [first.owner]);
-    let step = machine.answer(at(30_000), granted(&second), at(60_000));
+    let step = machine.on_reply(at(30_000), granted(&second), at(60_000));
     assert!(matches!(step, Step::Granted(_)), "{step:?}");
 }
 
@@ -28,14 +28,14 @@ fn any_free_slot_is_taken_and_no_other() {
     let (mut machine, first) = with_terms(WaitLimit::None, slots(3));
     assert!(first.slot < 3 && first.terms.slots == 3);
     let taken = [0, 2].map(|slot| beside(State::Held, slot, 3));
-    let step = machine.answer(
+    let step = machine.on_reply(
         at(0),
         Reply::Acquired(Ok(Acquired::Busy(taken.into()))),
         at(1),
     );
     assert_eq!(request(step).slot, 1);
     let taken = [0, 1, 2].map(|slot| beside(State::Held, slot, 3));
-    let step = machine.answer(
+    let step = machine.on_reply(
         at(1),
         Reply::Acquired(Ok(Acquired::Busy(taken.into()))),
         at(2),
@@ -51,7 +51,7 @@ fn a_fixed_slot_is_waited_for_though_others_are_free() {
     let (mut machine, step) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     assert_eq!(request(step).slot, 2);
     let taken = vec![beside(State::Held, 2, 3)];
-    let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(taken))), at(1));
+    let step = machine.on_reply(at(0), Reply::Acquired(Ok(Acquired::Busy(taken))), at(1));
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
 }
 
@@ -62,7 +62,7 @@ fn a_reader_does_not_run_in_the_slot_of_an_expired_writer_that_it_has_cleared() 
     let takeover = request(contested(&mut machine, &first, expired));
     assert_eq!(takeover.slot, 0);
 
-    let step = machine.answer(at(2), granted(&takeover), at(3));
+    let step = machine.on_reply(at(2), granted(&takeover), at(3));
     assert!(
         matches!(step, Step::Ask(Call::Release(_, End::Dropped, _))),
         "{step:?}"
@@ -72,7 +72,7 @@ fn a_reader_does_not_run_in_the_slot_of_an_expired_writer_that_it_has_cleared() 
 #[test]
 fn a_writer_makes_the_key_busy_for_a_reader_whose_slot_is_free() {
     let (mut machine, _) = with_terms(WaitLimit::None, Terms::default().shared());
-    let step = machine.answer(at(0), busy(SECOND), at(1));
+    let step = machine.on_reply(at(0), busy(SECOND), at(1));
     assert!(matches!(step, Step::End(Refusal::Busy(_))), "{step:?}");
 }
 
@@ -81,7 +81,7 @@ fn another_number_of_slots_is_refused_whether_busy_or_granted() {
     for wait_limit in [WaitLimit::None, WaitLimit::Forever] {
         let (mut machine, _) = with_terms(wait_limit, slots(3));
         let rows = vec![beside(State::Held, 0, 5)];
-        let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
+        let step = machine.on_reply(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
         assert!(matches!(step, Step::End(Refusal::SlotsDiffer(_))));
 
         let (mut machine, request) = with_terms(wait_limit, slots(3));
@@ -110,12 +110,12 @@ fn an_earlier_success_is_not_waited_out() {
     };
     let (mut machine, _) = with_terms(WaitLimit::Forever, once);
     let rows = vec![beside(State::Done, 0, 1)];
-    let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
+    let step = machine.on_reply(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
     assert!(matches!(step, Step::End(Refusal::Busy(_))));
     // The row does not affect other requests.
     let (mut machine, _) = begin(WaitLimit::None);
     let rows = vec![beside(State::Done, 0, 1)];
-    request(machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1)));
+    request(machine.on_reply(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1)));
 }
 
 /// Answers a check-in like a store that knows nothing of the job.
@@ -130,18 +130,18 @@ fn checked_in(step: Step) -> Reply {
 #[test]
 fn a_success_that_counted_when_the_wait_began_still_counts() {
     let start = ScheduledStart::new(crate::schedule::Every::Interval(60 * SECOND), 0);
-    let wanted = wanted(WaitLimit::None).scheduled(start);
+    let wanted = wanted(WaitLimit::None).with_scheduled_start(start);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
-    request(machine.answer(at(0), checked_in(first), at(0)));
-    machine.answer(at(0), busy(30 * SECOND), at(0));
-    machine.answer(at(0), waited(Turn::Look, 0), at(20_000));
+    request(machine.on_reply(at(0), checked_in(first), at(0)));
+    machine.on_reply(at(0), busy(30 * SECOND), at(0));
+    machine.on_reply(at(0), waited(Turn::Look, 0), at(20_000));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 11 * SECOND;
-    let step = machine.answer(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));
-    let step = machine.answer(at(20_000), checked_in(step), at(20_000));
+    let step = machine.on_reply(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));
+    let step = machine.on_reply(at(20_000), checked_in(step), at(20_000));
     // It takes itself out of the queue, and ends.
     assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
-    let step = machine.answer(at(20_000), Reply::Forgot(Ok(())), at(20_000));
+    let step = machine.on_reply(at(20_000), Reply::Forgot(Ok(())), at(20_000));
     let Step::End(Refusal::Skipped(reason, _)) = step else {
         panic!("not skipped: {step:?}");
     };
@@ -151,13 +151,13 @@ fn a_success_that_counted_when_the_wait_began_still_counts() {
 #[test]
 fn a_pause_does_not_make_an_old_success_count() {
     let start = ScheduledStart::new(crate::schedule::Every::Interval(60 * SECOND), 0);
-    let wanted = wanted(WaitLimit::None).scheduled(start);
+    let wanted = wanted(WaitLimit::None).with_scheduled_start(start);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
-    request(machine.answer(at(0), checked_in(first), at(0)));
+    request(machine.on_reply(at(0), checked_in(first), at(0)));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 15 * SECOND;
     let rows = Reply::Acquired(Ok(Acquired::Busy(vec![done.clone()])));
-    let step = machine.answer(at(0), rows, at(20_000));
-    let step = machine.answer(at(20_000), checked_in(step), at(20_000));
+    let step = machine.on_reply(at(0), rows, at(20_000));
+    let step = machine.on_reply(at(20_000), checked_in(step), at(20_000));
     assert_eq!(request(step).former, [done.grant.owner]);
 }

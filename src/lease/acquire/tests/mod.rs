@@ -12,8 +12,8 @@ use crate::store::{Turn, Waited};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn wanted(wait_limit: WaitLimit) -> Wanted {
-    Wanted {
+fn wanted(wait_limit: WaitLimit) -> AcquireParams {
+    AcquireParams {
         key: Key::new("k").expect("a key"),
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
         terms: Terms::default(),
@@ -96,7 +96,7 @@ fn granted(request: &Request) -> Reply {
 /// Answers a wait request like a store without a queue.
 fn queueless(machine: &mut Acquisition, step: Step, now: Tick) -> Step {
     assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
-    machine.answer(now, waited(Turn::NoQueue, 0), now)
+    machine.on_reply(now, waited(Turn::NoQueue, 0), now)
 }
 
 fn waited(turn: Turn, ahead: u64) -> Reply {
@@ -136,12 +136,12 @@ fn contested(machine: &mut Acquisition, request: &Request, rows: Vec<Holder>) ->
         panic!("granted");
     };
     let reply = Reply::Acquired(Ok(Acquired::Contested(grant.clone(), rows)));
-    let step = machine.answer(at(0), reply, at(1));
+    let step = machine.on_reply(at(0), reply, at(1));
     assert!(
         matches!(&step, Step::Ask(Call::Release(back, End::Dropped, None)) if *back == grant),
         "{step:?}"
     );
-    machine.answer(
+    machine.on_reply(
         at(1),
         Reply::Released(Ok(crate::store::Released::Released)),
         at(2),

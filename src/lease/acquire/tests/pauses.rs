@@ -4,7 +4,7 @@ use super::*;
 use crate::schedule::Every;
 
 fn length_of_outage(machine: &Acquisition, now: Tick) -> Option<Duration> {
-    machine.outage(now).map(|(_, length)| length)
+    machine.current_outage(now).map(|(_, length)| length)
 }
 
 fn deadlock() -> StoreError {
@@ -13,7 +13,7 @@ fn deadlock() -> StoreError {
 
 /// Returns a scheduled job's acquisition whose first check-in is in flight.
 fn scheduled_start() -> Acquisition {
-    let wanted = Wanted {
+    let wanted = AcquireParams {
         scheduled_start: Some(ScheduledStart::new(Every::Interval(60 * SECOND), 0)),
         ..wanted(WaitLimit::For(30 * SECOND))
     };
@@ -24,14 +24,14 @@ fn scheduled_start() -> Acquisition {
 fn an_outage_counts_from_its_first_error_and_is_reported_between_calls() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     assert_eq!(length_of_outage(&machine, at(0)), None);
-    machine.answer(at(0), Reply::Acquired(Err(deadlock())), at(1000));
+    machine.on_reply(at(0), Reply::Acquired(Err(deadlock())), at(1000));
     assert_eq!(length_of_outage(&machine, at(1000)), Some(Duration::ZERO));
 
-    request(machine.timer(at(3000)));
+    request(machine.on_timer(at(3000)));
     assert_eq!(length_of_outage(&machine, at(3000)), None, "in a call");
 
-    machine.answer(at(3000), lost_reply(), at(4000));
-    let (error, length) = machine.outage(at(4000)).expect("an outage");
+    machine.on_reply(at(3000), lost_reply(), at(4000));
+    let (error, length) = machine.current_outage(at(4000)).expect("an outage");
     assert!(matches!(error, StoreError::Unavailable(_)), "{error}");
     assert_eq!(length, 3 * SECOND);
 }
@@ -39,16 +39,16 @@ fn an_outage_counts_from_its_first_error_and_is_reported_between_calls() {
 #[test]
 fn a_success_ends_an_outage() {
     let (mut machine, _) = begin(WaitLimit::Forever);
-    machine.answer(at(0), Reply::Acquired(Err(deadlock())), at(0));
-    request(machine.timer(at(2000)));
-    let step = machine.answer(at(2000), busy(20 * SECOND), at(2000));
+    machine.on_reply(at(0), Reply::Acquired(Err(deadlock())), at(0));
+    request(machine.on_timer(at(2000)));
+    let step = machine.on_reply(at(2000), busy(20 * SECOND), at(2000));
     queueless(&mut machine, step, at(2000));
     assert!(machine.is_pausing());
     assert_eq!(length_of_outage(&machine, at(2000)), None);
 
     let now = machine.wake_at().expect("a moment");
-    machine.timer(now);
-    machine.answer(now, Reply::Looked(Err(deadlock())), now);
+    machine.on_timer(now);
+    machine.on_reply(now, Reply::Looked(Err(deadlock())), now);
     assert_eq!(length_of_outage(&machine, now + SECOND), Some(SECOND));
 }
 
@@ -59,7 +59,7 @@ fn a_scheduled_job_needs_a_turn_at_the_store_when_only_its_pause_has_ended() {
     let timeout = machine.wake_at().expect("a moment");
     assert!(machine.needs_turn_before(&timer, timeout).is_none());
 
-    machine.answer(at(0), Reply::CheckedIn(Err(deadlock())), at(0));
+    machine.on_reply(at(0), Reply::CheckedIn(Err(deadlock())), at(0));
     let end = machine.wake_at().expect("a moment");
     assert!(machine.needs_turn_before(&timer, at(0)).is_none());
     assert!(machine.needs_turn_before(&timer, end).is_some());
@@ -72,7 +72,7 @@ fn a_scheduled_job_needs_a_turn_at_the_store_when_only_its_pause_has_ended() {
 #[test]
 fn an_unscheduled_job_needs_no_turn_at_the_store() {
     let (mut machine, _) = begin(WaitLimit::Forever);
-    machine.answer(at(0), Reply::Acquired(Err(deadlock())), at(0));
+    machine.on_reply(at(0), Reply::Acquired(Err(deadlock())), at(0));
     let end = machine.wake_at().expect("a moment");
     let timer = [AcquireEvent::Timer];
     assert!(machine.needs_turn_before(&timer, end).is_none());

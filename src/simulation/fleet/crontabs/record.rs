@@ -6,7 +6,7 @@ use super::story::Intent;
 
 /// What people and monitoring could see. Times are true ones.
 #[derive(Default)]
-pub(in crate::simulation::fleet) struct Record {
+pub(in crate::simulation::fleet) struct StoryRecord {
     /// How often each intended run has happened.
     pub runs: BTreeMap<Intent, u32>,
     /// The starts that have reached the store.

@@ -2,7 +2,7 @@
 
 use super::violations::{Kind, Violation};
 use crate::simulation::fleet::crontabs::mistake::{Mistake, TWO_JOBS};
-use crate::simulation::fleet::crontabs::record::Record;
+use crate::simulation::fleet::crontabs::record::StoryRecord;
 use crate::simulation::fleet::crontabs::story::{END, Intent, Story};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
@@ -19,19 +19,19 @@ impl Warning<'_> {
     }
 }
 
-fn mail(record: &Record) -> impl Iterator<Item = Warning<'_>> {
+fn mail(record: &StoryRecord) -> impl Iterator<Item = Warning<'_>> {
     record
         .mail
         .iter()
         .map(|(at, text)| Warning { at: *at, text })
 }
 
-fn suspicions(record: &Record) -> impl Iterator<Item = Warning<'_>> {
+fn suspicions(record: &StoryRecord) -> impl Iterator<Item = Warning<'_>> {
     let lines = record.suspicions.iter();
     lines.map(|(at, text)| Warning { at: *at, text })
 }
 
-fn diagnoses(record: &Record) -> impl Iterator<Item = Warning<'_>> {
+fn diagnoses(record: &StoryRecord) -> impl Iterator<Item = Warning<'_>> {
     record
         .diagnoses
         .iter()
@@ -39,17 +39,20 @@ fn diagnoses(record: &Record) -> impl Iterator<Item = Warning<'_>> {
 }
 
 /// Returns the diagnoses that have raised an alarm.
-fn alarms(record: &Record) -> impl Iterator<Item = Warning<'_>> {
+fn alarms(record: &StoryRecord) -> impl Iterator<Item = Warning<'_>> {
     let alarms = record.diagnoses.iter().filter(|(.., is_alarm)| *is_alarm);
     alarms.map(|(at, text, _)| Warning { at: *at, text })
 }
 
 /// Returns all that reaches a person who does not look for it.
-fn mail_and_alarms(record: &Record) -> impl Iterator<Item = Warning<'_>> {
+fn mail_and_alarms(record: &StoryRecord) -> impl Iterator<Item = Warning<'_>> {
     mail(record).chain(alarms(record))
 }
 
-pub(in crate::simulation::fleet) fn judge_story(story: &Story, record: &Record) -> Vec<Violation> {
+pub(in crate::simulation::fleet) fn judge_story(
+    story: &Story,
+    record: &StoryRecord,
+) -> Vec<Violation> {
     let false_alarm = check_silence_before_mistake(story, record)
         .and_then(|()| check_silence_after_mistake(story, record))
         .and_then(|()| check_one_job_is_not_called_two(story, record));
@@ -72,7 +75,7 @@ fn time_to_notice(story: &Story) -> i64 {
     3 * story.period.max(DAY) + HOUR
 }
 
-fn check_silence_before_mistake(story: &Story, record: &Record) -> Result<(), Violation> {
+fn check_silence_before_mistake(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
     // A host in another zone may start the first wrong line half a day early.
     let earliest = story.trouble.start - DAY / 2;
     match mail(record).chain(diagnoses(record)).min() {
@@ -81,7 +84,7 @@ fn check_silence_before_mistake(story: &Story, record: &Record) -> Result<(), Vi
     }
 }
 
-fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Violation> {
+fn check_silence_after_mistake(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
     let latest = story.trouble.end + time_to_notice(story);
     let has_no_cause = |notice: &Warning<'_>| story.mistake.is_none() || notice.at > latest;
     match mail_and_alarms(record).find(has_no_cause) {
@@ -90,7 +93,7 @@ fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Vio
     }
 }
 
-fn check_one_job_is_not_called_two(story: &Story, record: &Record) -> Result<(), Violation> {
+fn check_one_job_is_not_called_two(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
     let words = story.mistake.map(Mistake::words).unwrap_or_default();
     if words.contains(&TWO_JOBS) {
         return Ok(());
@@ -110,7 +113,7 @@ fn check_one_job_is_not_called_two(story: &Story, record: &Record) -> Result<(),
 }
 
 /// Returns the notices that name the story's mistake.
-fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Warning<'a>> {
+fn explanations<'a>(story: &Story, record: &'a StoryRecord) -> Vec<Warning<'a>> {
     let Some(mistake) = story.mistake else {
         return Vec::new();
     };
@@ -127,7 +130,10 @@ fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Warning<'a>> {
         .collect()
 }
 
-fn check_cause_is_named(record: &Record, explanations: &[Warning<'_>]) -> Result<(), Violation> {
+fn check_cause_is_named(
+    record: &StoryRecord,
+    explanations: &[Warning<'_>],
+) -> Result<(), Violation> {
     match mail_and_alarms(record).next() {
         Some(first) if explanations.is_empty() => first.violates((5, "the cause was never named")),
         _ => Ok(()),
@@ -138,7 +144,7 @@ fn check_cause_is_named(record: &Record, explanations: &[Warning<'_>]) -> Result
 /// time, each with how often it happened.
 fn unexplained_runs(
     story: &Story,
-    record: &Record,
+    record: &StoryRecord,
     explanations: &[Warning<'_>],
 ) -> Vec<(Intent, u32)> {
     let mut unexplained = Vec::new();
@@ -151,7 +157,12 @@ fn unexplained_runs(
     unexplained
 }
 
-fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warning<'_>]) -> bool {
+fn is_explained(
+    due: i64,
+    story: &Story,
+    record: &StoryRecord,
+    explanations: &[Warning<'_>],
+) -> bool {
     let is_near =
         |notice: &Warning<'_>, moment: i64| (notice.at - moment).abs() <= time_to_notice(story);
     let is_named_in_time = || explanations.iter().any(|notice| is_near(notice, due));
@@ -219,7 +230,7 @@ fn check_runs(unexplained: &[(Intent, u32)]) -> Result<(), Violation> {
 }
 
 /// Checks that what can only be suspected is said at most once, and changes no status.
-fn check_suspicion(story: &Story, record: &Record) -> Result<(), Violation> {
+fn check_suspicion(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
     if let Some(&first) = record.suspected.first()
         && !story.gives_grounds_for_suspicion()
     {
@@ -249,7 +260,7 @@ fn check_suspicion(story: &Story, record: &Record) -> Result<(), Violation> {
 }
 
 /// Checks that two jobs on one host are an alarm at every check, for as long as both are started.
-fn check_alarm_lasts(story: &Story, record: &Record) -> Result<(), Violation> {
+fn check_alarm_lasts(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
     if story.mistake != Some(Mistake::CopiedLine) {
         return Ok(());
     }
@@ -268,7 +279,7 @@ fn check_alarm_lasts(story: &Story, record: &Record) -> Result<(), Violation> {
 }
 
 /// Checks that no start has reached the store in the minute before an alarm says that none has.
-fn check_not_tried(record: &Record) -> Result<(), Violation> {
+fn check_not_tried(record: &StoryRecord) -> Result<(), Violation> {
     let arrivals = &record.arrivals;
     for alarm in alarms(record).filter(|alarm| alarm.text.starts_with("NOT TRIED")) {
         let first_recent = arrivals.partition_point(|at| *at < alarm.at - MINUTE);

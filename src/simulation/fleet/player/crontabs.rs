@@ -6,7 +6,7 @@ use super::{Happening, Player};
 use crate::health::{CheckResult, Level, Overview};
 use crate::lock::millis;
 use crate::simulation::fleet::crontabs::mistake::SUSPICION;
-use crate::simulation::fleet::crontabs::record::Record;
+use crate::simulation::fleet::crontabs::record::StoryRecord;
 use crate::simulation::fleet::crontabs::story::{BEGIN, END, Start, Story};
 use crate::simulation::fleet::log::Starter;
 use crate::simulation::fleet::scenario::{
@@ -16,11 +16,11 @@ use crate::simulation::fleet::scheduler::{DAY, MINUTE};
 use crate::store::{Limits, simulated};
 use crate::system::moment::HostTime;
 
-pub(in crate::simulation::fleet) fn play_story(story: &Story) -> Record {
+pub(in crate::simulation::fleet) fn play_story(story: &Story) -> StoryRecord {
     let scenario = scenario_of(story);
     let mut player = Player::new(&scenario);
     player.plan_events();
-    let mut record = Record::default();
+    let mut record = StoryRecord::default();
     // An odd step, so that the checks fall on any minute after a due time.
     let mut checks = (BEGIN..END)
         .step_by((story.period.min(240 * MINUTE) / 4 + 7001) as usize)
@@ -105,7 +105,7 @@ impl Player<'_> {
         self.play_until(start.at);
     }
 
-    fn check(&mut self, at: i64, record: &mut Record) {
+    fn check(&mut self, at: i64, record: &mut StoryRecord) {
         self.play_until(at);
         self.enter(0, false);
         let mut store = simulated::open(Limits::for_command(millis(MINUTE))).expect("a connection");
@@ -113,18 +113,18 @@ impl Player<'_> {
             return;
         };
         record.checks.push(at);
-        let mut overview = Overview::of_lock_table(rows, schedules);
+        let mut overview = Overview::from_lock_table(rows, schedules);
         overview.now = HostTime::from_unix_millis(at);
         for schedule in &overview.schedules {
             record
                 .suspected
                 .extend(schedule.advice().suspicion().map(|_| at));
-            let gap = schedule.missed();
+            let gap = schedule.last_gap();
             record
                 .gaps
                 .extend(gap.map(|gap| (gap.first.unix_millis(), gap.last.unix_millis())));
         }
-        overview.judge();
+        overview.diagnose_all();
         let mut result = CheckResult::default();
         result.add_troubles(&overview, None);
         for diagnosis in overview.diagnoses.values() {

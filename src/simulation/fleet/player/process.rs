@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use super::state::{Launch, Process, Stage};
 use super::{Happening, Player};
-use crate::commands::simulated::start;
+use crate::commands::simulated::start_run;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::{Action, Event, Supervisor};
@@ -44,9 +44,9 @@ impl Player<'_> {
         });
         self.note_call(host, by != Starter::Cron, &launch.words);
         self.enter_process(id);
-        let mut dblock = start(&launch.words);
+        let mut dblock = start_run(&launch.words);
         let rng = AcquireRng::with_seed(id as u128 + 1);
-        let (machine, step) = Acquisition::begin(dblock.wanted(), rng, self.tick());
+        let (machine, step) = Acquisition::begin(dblock.acquire_options(), rng, self.tick());
         let process = Process {
             id,
             host,
@@ -130,7 +130,7 @@ impl Player<'_> {
 
     fn call(&self, call: Call) -> Reply {
         let limits = Limits::for_command(millis(MINUTE));
-        call.make(&mut *simulated::open(limits).expect("a connection"))
+        call.execute(&mut *simulated::open(limits).expect("a connection"))
     }
 
     fn acquire(
@@ -165,8 +165,11 @@ impl Player<'_> {
                     return self.supervise(process, Box::new(supervisor), granted, actions);
                 }
                 Step::End(refusal) => {
-                    process.dblock.skip(&refusal).map(|call| self.call(call));
-                    let exit = process.dblock.refuse(&machine, refusal);
+                    process
+                        .dblock
+                        .skip_call(&refusal)
+                        .map(|call| self.call(call));
+                    let exit = process.dblock.finish_refused(&machine, refusal);
                     return self.exit(process.id, exit);
                 }
             }
@@ -174,7 +177,7 @@ impl Player<'_> {
         // To save time, most of the retries that an outage would refuse are left out.
         let back_at = self.store_back_for(process.host);
         let next_try = Tick::from_boot(millis(back_at.min(self.now + 2 * MINUTE)));
-        let is_failing = machine.outage(now).is_some();
+        let is_failing = machine.current_outage(now).is_some();
         let until = machine
             .wake_at()
             .map(|at| if is_failing { at.max(next_try) } else { at });
@@ -195,7 +198,7 @@ impl Player<'_> {
             let answer = |reply| Some(Event::Answer(now, reply));
             let event = match action {
                 Action::Start(_) => Some(self.begin_job(&mut process)),
-                Action::Renew => answer(self.call(process.dblock.renewal(&grant))),
+                Action::Renew => answer(self.call(process.dblock.renewal_call(&grant))),
                 Action::Peek(deadline) => answer(self.call(Call::Peek(grant.clone(), deadline))),
                 Action::Release(end) => {
                     if !granted.former.is_empty() {
@@ -207,8 +210,8 @@ impl Player<'_> {
                     let held = now - granted.sent;
                     let entry = machine
                         .outcome()
-                        .map(|it| process.dblock.entry(&grant, it, &machine, held));
-                    let mut call = process.dblock.release(&grant, end, entry);
+                        .map(|it| process.dblock.history_entry(&grant, it, &machine, held));
+                    let mut call = process.dblock.release_call(&grant, end, entry);
                     self.adapt_to_version(process.host, &mut call);
                     let reply = self.call(call);
                     if let (Some(run), Reply::Released(Ok(Released::Released))) =
@@ -225,10 +228,12 @@ impl Player<'_> {
                     answer(reply)
                 }
                 Action::Record(outcome) => {
-                    let entry =
-                        process
-                            .dblock
-                            .entry(&grant, &outcome, &machine, now - granted.sent);
+                    let entry = process.dblock.history_entry(
+                        &grant,
+                        &outcome,
+                        &machine,
+                        now - granted.sent,
+                    );
                     answer(self.call(Call::Record(entry)))
                 }
                 Action::Terminate(_) | Action::Forward(_) | Action::Kill(_) => {

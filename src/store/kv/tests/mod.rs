@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::contract::{Cell, CellChange, Changed, Countdown, KvBackend, Mutation, Name, Snapshot};
+use super::contract::{
+    Cell, CellChange, CellName, ChangeOutcome, Countdown, KvBackend, Mutation, Snapshot,
+};
 use super::quorum::Quorum;
 use super::store::KvStore;
 use crate::lock::{
@@ -144,7 +146,11 @@ impl KvBackend for FakeBackend {
         None
     }
 
-    fn change(&mut self, old: &Snapshot, changes: &[CellChange]) -> Result<Changed, StoreError> {
+    fn change(
+        &mut self,
+        old: &Snapshot,
+        changes: &[CellChange],
+    ) -> Result<ChangeOutcome, StoreError> {
         let key = &old.key;
         let mut server = self.server();
         server.exchanges += 1;
@@ -165,7 +171,7 @@ impl KvBackend for FakeBackend {
 
         let mut snapshot = server.seen(key.as_str());
         if !old.only_slots.is_empty() {
-            let wanted: Vec<_> = old.only_slots.iter().copied().map(Name::Slot).collect();
+            let wanted: Vec<_> = old.only_slots.iter().copied().map(CellName::Slot).collect();
             snapshot.cells.retain(|cell| wanted.contains(&cell.name));
         }
         Ok((done, snapshot))
@@ -427,7 +433,7 @@ fn overtaken_waiter_keeps_its_place_only_if_it_is_alive() {
             ahead.look(&first, LookPlan::JOIN).expect("an answer");
         }
         behind
-            .forget_with(&second.key, &[second.id], &view.ahead)
+            .forget_owners_and_dead(&second.key, &[second.id], &view.ahead)
             .expect("an answer");
 
         let left = ahead.waiters(None).expect("an answer");

@@ -87,7 +87,7 @@ fn the_server_keeps_a_cell_for_as_long_as_its_terms_close_the_slot() {
     ] {
         let request = request(terms);
         let rows = Rows::from([(0, Row::granted(&request, Token(1), Now::default()))]);
-        let changes = Snapshot::unused(&request.key).changes(&rows);
+        let changes = Snapshot::unused(&request.key).slot_changes(&rows);
         assert!(changes[0].keep >= Some(WEEK), "{terms:?}");
     }
 }
@@ -99,7 +99,7 @@ fn record_start(has_replicas: bool, call: impl FnOnce(Grant) -> Call) -> Reply {
     let grant = acquire(&mut store);
 
     server.server().has_lost_its_replicas = !has_replicas;
-    call(grant).make(&mut store)
+    call(grant).execute(&mut store)
 }
 
 #[test]

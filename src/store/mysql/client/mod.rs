@@ -10,10 +10,12 @@ use super::cancel::{ClientCanceller, PacketInFlight};
 use super::connect;
 use super::database::Database;
 use super::error::{self, Recovery};
-use super::group::{Group, GroupNeed, HAS_GROUP};
+use super::group::{GroupMembership, GroupNeed, HAS_GROUP};
 use super::primary::{self, IS_READ_ONLY};
 use super::protocol::Connection;
-use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
+use super::session::{
+    self, HAS_GALERA, NodeState, PRESET_CLOCK, SESSION_STATEMENT_COUNT, UnsupportedSettings, Wsrep,
+};
 use crate::store::Limits;
 use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dialer};
@@ -21,7 +23,7 @@ use crate::store::sql::{Exchange, Handle, Packet, Result, SqlClient, StatementRe
 use crate::system::clock::{self, Tick};
 
 /// Shows the number of connections, in its second column. Needs no privilege.
-pub(super) const CONNECTIONS: &str = "SHOW GLOBAL STATUS LIKE 'Threads_connected'";
+pub(super) const SHOW_CONNECTIONS: &str = "SHOW GLOBAL STATUS LIKE 'Threads_connected'";
 
 /// How long the server keeps the session of a silent waiter, and with it the lock that others sleep
 /// on. A waiter that is alive sleeps inside a statement, or pauses for less than a second.
@@ -56,7 +58,7 @@ pub(super) struct ReconnectingClient {
     /// After such a packet, the time until which the connection can be relied on.
     usable_until: Option<Tick>,
     /// The settings that the server has refused so far.
-    pub(super) lacks: Lacks,
+    pub(super) lacks: UnsupportedSettings,
     /// False on Galera: see [`session::IS_IN_TRANSACTION`]. The first attempt at a key finds it out.
     pub(super) has_reliable_transactions: Option<bool>,
     /// What the packets need of a member of a group, for the time being.
@@ -87,7 +89,7 @@ impl ReconnectingClient {
             hides_sleeps: false,
             is_waiting: false,
             usable_until: None,
-            lacks: Lacks::default(),
+            lacks: UnsupportedSettings::default(),
             has_reliable_transactions: None,
             need: GroupNeed::Nothing,
             wants_lease: false,
@@ -106,22 +108,26 @@ impl ReconnectingClient {
     }
 
     /// Adds advice for an administrator to the report of the connection.
-    pub(super) fn advise(&mut self, advice: Option<String>) {
+    pub(super) fn add_advice(&mut self, advice: Option<String>) {
         if let Some(report) = &mut self.dialer.report {
             report.advice = advice;
         }
     }
 
     /// Returns whether the login would fail after a restart of the server.
-    pub(super) fn relies_on_cache(&self) -> bool {
+    pub(super) fn relies_on_auth_cache(&self) -> bool {
         self.open.as_ref().is_some_and(|open| open.relies_on_cache)
     }
 
     /// Runs `calls` with `need` as the requirement on a member of a replication group.
-    pub(super) fn needing<T>(&mut self, need: GroupNeed, calls: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn with_group_need<T>(
+        &mut self,
+        need: GroupNeed,
+        calls: impl FnOnce(&mut Self) -> T,
+    ) -> T {
         // Skip the membership check once a grant has shown that the server is in no group. The
         // check is slow enough to make connections pile up when a thousand jobs end together.
-        let has_no_group = self.dialer.is_holding && self.lacks.group == Group::Unlikely;
+        let has_no_group = self.dialer.is_holding && self.lacks.group == GroupMembership::Unlikely;
         self.need = if has_no_group {
             GroupNeed::Nothing
         } else {
@@ -143,7 +149,7 @@ impl ReconnectingClient {
 
     /// Connects ahead of the first call. That call returns any error, so that a wrong password
     /// is not tried twice and a silent server is not waited for twice.
-    pub(super) fn prepare(&mut self) {
+    pub(super) fn connect_early(&mut self) {
         match self.take_connection() {
             Ok(open) => self.open = Some(open),
             Err(error) => self.early_error = Some(error),
@@ -153,7 +159,7 @@ impl ReconnectingClient {
     /// Closes a lease's connection until its next renewal if the server is short of connections.
     /// This is decided once: the worst time to give up a connection is while the server is filling
     /// up, and a holder that has disconnected gains little by checking again.
-    pub(super) fn rest(&mut self) {
+    pub(super) fn disconnect_if_crowded(&mut self) {
         if self.open.is_none() || !self.dialer.may_disconnect() {
             return;
         }
@@ -167,7 +173,7 @@ impl ReconnectingClient {
 
     /// Returns whether the server has room for an idle connection, if it says.
     fn has_room(&mut self) -> Option<bool> {
-        let queries = ["SELECT @@max_connections", CONNECTIONS].map(str::to_owned);
+        let queries = ["SELECT @@max_connections", SHOW_CONNECTIONS].map(str::to_owned);
         let results = self.exchange_all(&queries).ok()?;
         let limit = results[0].cell(0)?;
         let connected = results[1].cell(1)?;
@@ -233,7 +239,7 @@ impl ReconnectingClient {
     }
 
     /// Sends a packet over the open connection, or else over a new one.
-    fn run_here(
+    fn run_on_current_host(
         &mut self,
         statements: &[String],
         longer: Duration,
@@ -249,24 +255,25 @@ impl ReconnectingClient {
         let sent = self.send_with_settings(&mut open, statements, check, deadline, &mut answers);
         self.open = Some(open);
 
-        let refusal = sent.as_ref().err().and_then(error::sent);
+        let refusal = sent.as_ref().err().and_then(error::as_server_error);
         if refusal.is_some_and(primary::is_from_replica) {
             self.disconnect();
             return Err(ReadOnlyServer);
         }
 
-        let expected = SESSION + statements.len();
-        if self.if_supported(check) == ReadOnlyCheck::BeforeAndAfter && answers.len() >= expected {
+        let expected = SESSION_STATEMENT_COUNT + statements.len();
+        if self.supported_check(check) == ReadOnlyCheck::BeforeAndAfter && answers.len() >= expected
+        {
             let last_answer = answers.split_off(expected).pop();
             if last_answer.and_then(|answer| answer.cell(0)) != Some(0) {
-                return Ok(Exchange::failed(self.unconfirmed(sent.err())));
+                return Ok(Exchange::failed(self.unconfirmed_write_error(sent.err())));
             }
         }
 
         let answered = answers.len();
         let error = match &sent {
             Ok(()) if answered == expected => {
-                self.dialer.succeeded();
+                self.dialer.note_success();
                 None
             }
             Ok(()) => {
@@ -274,17 +281,17 @@ impl ReconnectingClient {
                 let text = format!("{self} answered {answered} of {expected} statements");
                 Some(Unavailable(text))
             }
-            Err(error) => Some(self.recover(error, answered >= SESSION)),
+            Err(error) => Some(self.recover(error, answered >= SESSION_STATEMENT_COUNT)),
         };
         Ok(Exchange {
-            results: answers.split_off(SESSION.min(answered)),
+            results: answers.split_off(SESSION_STATEMENT_COUNT.min(answered)),
             error,
             code: refusal.map(|refusal| refusal.code.to_string()),
-            stopped: Some(Handle(answered.saturating_sub(SESSION))),
+            stopped: Some(Handle(answered.saturating_sub(SESSION_STATEMENT_COUNT))),
         })
     }
 
-    fn if_supported(&self, check: ReadOnlyCheck) -> ReadOnlyCheck {
+    fn supported_check(&self, check: ReadOnlyCheck) -> ReadOnlyCheck {
         if self.lacks.read_only {
             ReadOnlyCheck::Never
         } else {
@@ -294,8 +301,11 @@ impl ReconnectingClient {
 
     /// Returns the error for writes after which the server has not said that it is still the
     /// primary. Their outcome is unknown, because the next primary may lack them.
-    fn unconfirmed(&mut self, error: Option<mysql::Error>) -> StoreError {
-        let host = self.database.server.only(self.dialer.host());
+    fn unconfirmed_write_error(&mut self, error: Option<mysql::Error>) -> StoreError {
+        let host = self
+            .database
+            .server
+            .with_only_host(self.dialer.host_index());
         Unavailable(match error {
             Some(error) => self.recover(&error, true).to_string(),
             None => format!("{host} became read-only during the call"),
@@ -307,12 +317,12 @@ impl ReconnectingClient {
     fn recover(&mut self, error: &mysql::Error, is_set_up: bool) -> StoreError {
         let server = &self.database.server;
         let recovery = error::recovery(error);
-        let error = error::classify(error, &server.only(self.dialer.host()));
+        let error = error::classify(error, &server.with_only_host(self.dialer.host_index()));
 
         let (keeps_connection, error) = match recovery {
             Recovery::SameConnection => (true, error),
             Recovery::NewConnection => (false, error),
-            Recovery::NextHostIfAny if server.address.count() == 1 => (true, error),
+            Recovery::NextHostIfAny if server.address.host_count() == 1 => (true, error),
             Recovery::NextHostIfAny | Recovery::NextHost => (false, self.dialer.fail_over(error)),
         };
         if !keeps_connection || !is_set_up {
@@ -339,13 +349,14 @@ impl ReconnectingClient {
             idle_seconds(self.dialer.limits.idle)
         };
 
-        let mut node = Node::Ready;
+        let mut node = NodeState::Ready;
         let mut has_own_clock = false;
         loop {
             let tried = (self.lacks, node, has_own_clock);
-            let check = self.if_supported(check);
+            let check = self.supported_check(check);
             let needs_primary = check != ReadOnlyCheck::Never;
-            let settings = session::session(wait, idle, self.lacks, node, self.need, needs_primary);
+            let settings =
+                session::session_statements(wait, idle, self.lacks, node, self.need, needs_primary);
             let mut packet = [&settings, statements].concat();
             if check == ReadOnlyCheck::BeforeAndAfter {
                 packet.push(format!("SELECT {IS_READ_ONLY}"));
@@ -353,11 +364,11 @@ impl ReconnectingClient {
 
             answers.clear();
             let sent = self.send(open, &packet.join(";\n"), deadline, answers);
-            if answers.len() >= SESSION {
+            if answers.len() >= SESSION_STATEMENT_COUNT {
                 // The server has accepted the settings.
                 return sent;
             }
-            let Some(refusal) = sent.as_ref().err().and_then(error::sent) else {
+            let Some(refusal) = sent.as_ref().err().and_then(error::as_server_error) else {
                 return sent;
             };
 
@@ -366,19 +377,21 @@ impl ReconnectingClient {
                 1290 if says("secure-timestamp") => self.lacks.clock = true,
                 1193 if says("wsrep") => self.lacks.wsrep = Wsrep::Absent,
                 1231 if says(HAS_GALERA) => self.lacks.wsrep = Wsrep::Present,
-                1231 if says(HAS_GROUP) => self.lacks.group = Group::Member,
+                1231 if says(HAS_GROUP) => self.lacks.group = GroupMembership::Member,
                 // The next host of the URL need not be a member.
-                1305 if self.lacks.group == Group::Member => self.lacks.group = Group::Unsupported,
+                1305 if self.lacks.group == GroupMembership::Member => {
+                    self.lacks.group = GroupMembership::Unsupported
+                }
                 1049 | 1142 | 1146 | 1193
                     if says("global_variables")
                         || says("performance_schema")
                         || says("gtid_mode") =>
                 {
-                    self.lacks.group = Group::Unsupported;
+                    self.lacks.group = GroupMembership::Unsupported;
                 }
                 // A Galera node that is not ready executes nothing but SET and SHOW.
-                1047 if answers.is_empty() => node = Node::Unready,
-                _ if needs_primary && primary::rejects_question(refusal) => {
+                1047 if answers.is_empty() => node = NodeState::Unready,
+                _ if needs_primary && primary::rejects_read_only_check(refusal) => {
                     self.lacks.read_only = true;
                 }
                 _ if says(PRESET_CLOCK) && !has_own_clock => {
@@ -403,7 +416,7 @@ impl ReconnectingClient {
     ) -> mysql::Result<()> {
         let progress = self.activity.announce(open, packet);
         let outcome = open.send(packet, deadline).and_then(|()| {
-            while let Some(result) = open.result()? {
+            while let Some(result) = open.next_result()? {
                 progress.set_answered();
                 answers.push(result);
             }
@@ -413,7 +426,7 @@ impl ReconnectingClient {
         let has_ended = match &outcome {
             Ok(()) => true,
             // Unless the server itself has sent the error, it may still be at work.
-            Err(error) => error::sent(error).is_some(),
+            Err(error) => error::as_server_error(error).is_some(),
         };
         if has_ended {
             progress.set_ended();
@@ -445,8 +458,8 @@ impl SqlClient for ReconnectingClient {
         // The next connection may be to another server.
         self.reads_replica_until = None;
         self.lacks.read_only = false;
-        if self.lacks.group == Group::Unsupported {
-            self.lacks.group = Group::Unlikely;
+        if self.lacks.group == GroupMembership::Unsupported {
+            self.lacks.group = GroupMembership::Unlikely;
         }
         self.activity.clear();
     }
@@ -470,7 +483,7 @@ mod tests {
         let database = Database::new(&fields).expect("a database");
         let mut client =
             ReconnectingClient::new(database, Limits::for_command(Duration::from_secs(60)));
-        client.prepare();
+        client.connect_early();
         std::fs::write(socket, "").expect("a file");
         for expected in ["no such socket", "connection refused"] {
             let error = client.ask("DO 1").expect_err("no server").to_string();

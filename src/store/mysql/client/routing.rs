@@ -15,7 +15,7 @@ impl ReconnectingClient {
             // The read between two renewals decides nothing, so a replica may answer it. Leaving the
             // server would cost a login, even if it is writable again by the next renewal.
             self.run_unchecked(statements, longer)
-        } else if self.database.server.address.count() == 1 {
+        } else if self.database.server.address.host_count() == 1 {
             self.run_on_only_host(statements, longer)
         } else {
             self.run_on_primary(statements, longer)
@@ -32,7 +32,7 @@ impl ReconnectingClient {
     /// if its server is read-only.
     fn run_on_only_host(&mut self, statements: &[String], longer: Duration) -> Exchange {
         if self.wants_lease && self.open.is_some() {
-            let answer = self.run_here(statements, longer, ReadOnlyCheck::Before);
+            let answer = self.run_on_current_host(statements, longer, ReadOnlyCheck::Before);
             self.is_only_host_read_only = answer.is_err();
             if let Ok(exchange) = answer {
                 return exchange;
@@ -57,7 +57,7 @@ impl ReconnectingClient {
         };
         let mut search = PrimarySearch::default();
         let no_primary = loop {
-            if let Ok(exchange) = self.run_here(statements, longer, check) {
+            if let Ok(exchange) = self.run_on_current_host(statements, longer, check) {
                 return exchange;
             }
             if let Err(no_primary) = search.leave_replica(&mut self.dialer) {
@@ -85,7 +85,7 @@ impl ReconnectingClient {
             // Finding the primary may take the whole connect timeout, too long to repeat for each
             // read.
             self.reads_replica_until = Some(clock::now() + self.dialer.limits.connect);
-            self.advise(Some(format!(
+            self.add_advice(Some(format!(
                 "this is a replica's data, which may be out of date: {reason}"
             )));
         }
@@ -93,7 +93,7 @@ impl ReconnectingClient {
     }
 
     fn run_unchecked(&mut self, statements: &[String], longer: Duration) -> Exchange {
-        match self.run_here(statements, longer, ReadOnlyCheck::Never) {
+        match self.run_on_current_host(statements, longer, ReadOnlyCheck::Never) {
             Ok(exchange) => exchange,
             Err(ReadOnlyServer) => {
                 Exchange::failed(StoreError::ReadOnly(format!("{self} is read-only")))

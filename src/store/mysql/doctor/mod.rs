@@ -2,11 +2,11 @@
 
 mod replication;
 
-use super::facts::{READ_ONLY, ServerFacts, Unusable, Values, is_galera};
+use super::facts::{GlobalValues, READ_ONLY, ServerFacts, UnusableTable, is_galera};
 use crate::store::{CLUSTER, Finding, WRITABLE, phrases, sql};
 
 /// Identifies the server, or the cluster whose members share their data.
-pub(super) fn cluster_id(values: &Values) -> String {
+pub(super) fn cluster_id(values: &GlobalValues) -> String {
     let get = |name| values.get(name).map(String::as_str).unwrap_or_default();
     let group = get("group_replication_group_name");
     if is_galera(values) {
@@ -23,31 +23,37 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
     type Check = fn(&ServerFacts) -> Finding;
     let group_name = facts.get("group_replication_group_name").unwrap_or("");
     let checks: [(Check, bool); _] = [
-        (version, true),
-        (writable, true),
-        (durability, true),
-        (replication::replicas, true),
+        (check_version, true),
+        (check_writable, true),
+        (check_durability, true),
+        (replication::check_replicas, true),
         (
-            replication::writable_replica,
+            replication::writable_replica_finding,
             facts.is_replica() && facts.is_writable(),
         ),
         (
-            replication::short_timeout,
+            replication::short_timeout_finding,
             facts.commits_may_time_out() && facts.is_writable(),
         ),
         (
-            replication::unbound_account,
+            replication::unbound_account_finding,
             facts.account_ignores_read_only(),
         ),
-        (galera, is_galera(&facts.values)),
-        (group, facts.member.is_some() || !group_name.is_empty()),
-        (connections, true),
-        (contention, facts.number("innodb_row_lock_waits").is_some()),
-        (triggers, true),
-        (foreign_keys, facts.foreign_keys > 0),
-        (rights, true),
-        (proxy, facts.changes_sessions),
-        (password, facts.relies_on_cache),
+        (check_galera, is_galera(&facts.values)),
+        (
+            check_group,
+            facts.member.is_some() || !group_name.is_empty(),
+        ),
+        (check_connections, true),
+        (
+            check_contention,
+            facts.number("innodb_row_lock_waits").is_some(),
+        ),
+        (check_triggers, true),
+        (check_foreign_keys, facts.foreign_keys > 0),
+        (check_rights, true),
+        (proxy_finding, facts.changes_sessions),
+        (password_finding, facts.relies_on_cache),
     ];
 
     checks
@@ -57,7 +63,7 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
         .collect()
 }
 
-fn version(facts: &ServerFacts) -> Finding {
+fn check_version(facts: &ServerFacts) -> Finding {
     let text = facts.get("version").unwrap_or_default();
     let comment = facts.get("version_comment").unwrap_or_default();
     let oldest = if facts.is_mariadb() { [10, 5] } else { [5, 7] };
@@ -73,7 +79,7 @@ fn version(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn writable(facts: &ServerFacts) -> Finding {
+fn check_writable(facts: &ServerFacts) -> Finding {
     let on = Vec::from_iter(READ_ONLY.split(' ').filter(|name| facts.is_on(name)));
     if on.is_empty() {
         return Finding::fine(WRITABLE, "the server accepts writes");
@@ -86,7 +92,7 @@ fn writable(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn durability(facts: &ServerFacts) -> Finding {
+fn check_durability(facts: &ServerFacts) -> Finding {
     let flush = facts.get("innodb_flush_log_at_trx_commit").unwrap_or("1");
     let sync = facts.get("sync_binlog").unwrap_or("1");
     // Since 12.3, MariaDB can keep the binary log in InnoDB, and then ignores sync_binlog.
@@ -107,7 +113,7 @@ fn durability(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn galera(facts: &ServerFacts) -> Finding {
+fn check_galera(facts: &ServerFacts) -> Finding {
     let ready = facts.get("wsrep_ready").unwrap_or("OFF");
     let status = facts.get("wsrep_cluster_status").unwrap_or("unknown");
     let size = facts.get("wsrep_cluster_size").unwrap_or("?");
@@ -148,7 +154,7 @@ fn ignores_majority(facts: &ServerFacts) -> bool {
         })
 }
 
-fn group(facts: &ServerFacts) -> Finding {
+fn check_group(facts: &ServerFacts) -> Finding {
     let is_single = facts.is_on("group_replication_single_primary_mode");
     let mode = if is_single { "single " } else { "multi-" };
     let member = facts.member.as_ref();
@@ -193,7 +199,7 @@ fn group(facts: &ServerFacts) -> Finding {
         )
 }
 
-fn connections(facts: &ServerFacts) -> Finding {
+fn check_connections(facts: &ServerFacts) -> Finding {
     let used = facts.number("threads_connected").unwrap_or(0);
     let most = facts.number("max_connections").unwrap_or(u64::MAX);
     Finding::fine("connections", format!("{used} of {most} in use")).warn_if(
@@ -204,7 +210,7 @@ fn connections(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn contention(facts: &ServerFacts) -> Finding {
+fn check_contention(facts: &ServerFacts) -> Finding {
     let waits = facts.number("innodb_row_lock_waits").unwrap_or(0);
     let average = facts.number("innodb_row_lock_time_avg").unwrap_or(0);
     let seen = format!("{waits} row lock waits since the server started, {average} ms on average");
@@ -218,7 +224,7 @@ fn contention(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn triggers(facts: &ServerFacts) -> Finding {
+fn check_triggers(facts: &ServerFacts) -> Finding {
     if facts.triggers == 0 {
         return Finding::fine("triggers", "none are visible on dblock_lock");
     }
@@ -227,13 +233,13 @@ fn triggers(facts: &ServerFacts) -> Finding {
     Finding::warning("triggers", seen, why, "drop them")
 }
 
-fn foreign_keys(facts: &ServerFacts) -> Finding {
+fn check_foreign_keys(facts: &ServerFacts) -> Finding {
     let seen = format!("{} foreign keys from or to dblock_lock", facts.foreign_keys);
     let why = "they can prevent locks from being acquired or released";
     Finding::failure("references", seen, why, "drop them")
 }
 
-fn proxy(_: &ServerFacts) -> Finding {
+fn proxy_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "proxy",
         "two statements reached different server sessions",
@@ -244,7 +250,7 @@ fn proxy(_: &ServerFacts) -> Finding {
     )
 }
 
-fn password(_: &ServerFacts) -> Finding {
+fn password_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "password",
         "the login works only while the server has the password cached",
@@ -254,7 +260,7 @@ fn password(_: &ServerFacts) -> Finding {
     )
 }
 
-fn rights(facts: &ServerFacts) -> Finding {
+fn check_rights(facts: &ServerFacts) -> Finding {
     if let Some(hindrance) = &facts.hindrance {
         return Finding::warning(
             "rights",
@@ -278,7 +284,7 @@ fn rights(facts: &ServerFacts) -> Finding {
     let seen = facts
         .unusable
         .iter()
-        .map(|Unusable { table, why, .. }| format!("{table}: {why}"))
+        .map(|UnusableTable { table, why, .. }| format!("{table}: {why}"))
         .collect::<Vec<_>>()
         .join("; ");
     let remedy = remedy_for(&facts.unusable);
@@ -292,8 +298,8 @@ fn rights(facts: &ServerFacts) -> Finding {
     Finding::warning("rights", seen, why, remedy)
 }
 
-fn remedy_for(tables: &[Unusable]) -> String {
-    let is_missing = |table: &Unusable| phrases::lacks_tables(&table.why);
+fn remedy_for(tables: &[UnusableTable]) -> String {
+    let is_missing = |table: &UnusableTable| phrases::lacks_tables(&table.why);
     let is_any_missing = tables.iter().any(is_missing);
     let is_any_changed = tables
         .iter()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::store::mysql::facts::{ServerFacts, is_galera};
-use crate::store::{Finding, REPLICA};
+use crate::store::{Finding, REPLICA_CHECK};
 
 /// Three times what a semi-synchronous primary waits by default. This is the total for all hosts of a URL.
 const ADVISED_TIMEOUT: Duration = Duration::from_secs(30);
@@ -16,7 +16,7 @@ impl ServerFacts {
     /// Returns whether the server may hold a commit back for longer than dblock waits.
     pub(super) fn commits_may_time_out(&self) -> bool {
         let needed = ADVISED_TIMEOUT.min(self.semi_sync_timeout().saturating_mul(3));
-        self.semi_sync("enabled") == Some("ON") && self.connect_timeout < needed
+        self.semi_sync_value("enabled") == Some("ON") && self.connect_timeout < needed
     }
 
     pub(super) fn account_ignores_read_only(&self) -> bool {
@@ -33,18 +33,20 @@ impl ServerFacts {
     }
 
     /// Returns a value of semi-synchronous replication, which has an old and a new name.
-    fn semi_sync(&self, name: &str) -> Option<&str> {
+    fn semi_sync_value(&self, name: &str) -> Option<&str> {
         self.get(&format!("rpl_semi_sync_master_{name}"))
             .or_else(|| self.get(&format!("rpl_semi_sync_source_{name}")))
     }
 
     fn semi_sync_timeout(&self) -> Duration {
-        let millis = self.semi_sync("timeout").and_then(|text| text.parse().ok());
+        let millis = self
+            .semi_sync_value("timeout")
+            .and_then(|text| text.parse().ok());
         Duration::from_millis(millis.unwrap_or_default())
     }
 }
 
-pub(super) fn replicas(facts: &ServerFacts) -> Finding {
+pub(super) fn check_replicas(facts: &ServerFacts) -> Finding {
     // Only MariaDB has this counter, which needs no privilege.
     let counter = facts.number("slaves_connected");
     let can_know = counter.is_some() || facts.has_privilege("PROCESS");
@@ -58,7 +60,7 @@ pub(super) fn replicas(facts: &ServerFacts) -> Finding {
         count => format!("{count} replicas"),
     };
 
-    let is_synced = facts.semi_sync("status") == Some("ON");
+    let is_synced = facts.semi_sync_value("status") == Some("ON");
     let clustered = is_galera(&facts.values) || facts.member.is_some();
     let timeout = facts.semi_sync_timeout().as_millis();
     let seen = match (is_synced, clustered) {
@@ -76,9 +78,9 @@ pub(super) fn replicas(facts: &ServerFacts) -> Finding {
     )
 }
 
-pub(super) fn writable_replica(_: &ServerFacts) -> Finding {
+pub(super) fn writable_replica_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
-        REPLICA,
+        REPLICA_CHECK,
         "the server replicates from another, but is not read-only; no test lock was taken",
         "dblock treats it as a primary, and a lock that is written to a replica can stop its \
          replication",
@@ -86,7 +88,7 @@ pub(super) fn writable_replica(_: &ServerFacts) -> Finding {
     )
 }
 
-pub(super) fn short_timeout(facts: &ServerFacts) -> Finding {
+pub(super) fn short_timeout_finding(facts: &ServerFacts) -> Finding {
     Finding::warning(
         "timeout",
         format!(
@@ -100,7 +102,7 @@ pub(super) fn short_timeout(facts: &ServerFacts) -> Finding {
     )
 }
 
-pub(super) fn unbound_account(_: &ServerFacts) -> Finding {
+pub(super) fn unbound_account_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "account",
         "read_only does not apply to this account",
@@ -120,7 +122,7 @@ mod tests {
         let severity = |count, values: &[(&str, &str)]| {
             let mut facts = facts(values);
             facts.replicas = count;
-            replicas(&facts).severity
+            check_replicas(&facts).severity
         };
         assert_eq!(severity(0, &[]), Ok);
         assert_eq!(severity(2, &[]), Warning);
@@ -131,9 +133,9 @@ mod tests {
     #[test]
     fn an_account_that_sees_no_sessions_cannot_rule_out_replicas() {
         let mut mysql = facts(&[]);
-        assert!(replicas(&mysql).seen.starts_with("cannot check"));
+        assert!(check_replicas(&mysql).seen.starts_with("cannot check"));
         mysql.global_privileges.push("PROCESS".to_owned());
-        assert_eq!(replicas(&mysql).seen, "no replicas are connected");
+        assert_eq!(check_replicas(&mysql).seen, "no replicas are connected");
     }
 
     #[test]

@@ -19,10 +19,10 @@ mod view;
 
 use std::time::Duration;
 
-use self::statements::Target;
+use self::statements::SleepTarget;
 use self::view::{Circumstances, Position};
-use super::client::{CONNECTIONS, ReconnectingClient};
-use super::session::Lacks;
+use super::client::{ReconnectingClient, SHOW_CONNECTIONS};
+use super::session::UnsupportedSettings;
 use super::sql::{SQL, assertion};
 use crate::lock::{Kind, Owner, Request, Waiter};
 use crate::store::queue::{LookPlan, Queue, QueueView, SHORT_SLEEP};
@@ -33,9 +33,9 @@ use crate::system::wake_socket::WakeSocket;
 pub(super) use statements::{pass_queue_lock, take_queue_lock};
 
 /// After this many failed sleeps in a row, a waiter only polls. A proxy may not allow them.
-const TRIES: u32 = 3;
+const MAX_FAILED_SLEEPS: u32 = 3;
 /// How many waiters each one wakes: several, so that the chain survives those that give up.
-const WOKEN: usize = 3;
+const WAITERS_TO_WAKE: usize = 3;
 
 /// A client's state in the queue for its key.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ pub(super) struct MysqlQueue {
     /// Whether the server has user-level locks that all waiters share, as far as is known.
     has_locks: bool,
     failed_sleeps: u32,
-    /// Whether the server accepts [`statements::HIDE_SLEEPS`], as far as is known.
+    /// Whether the server accepts [`statements::DISABLE_SLOW_LOG`], as far as is known.
     may_hide_sleeps: bool,
     /// The kind of the requested lease.
     kind: Kind,
@@ -60,7 +60,7 @@ pub(super) struct MysqlQueue {
 
 /// The parts of a look that it can do without if the server refuses them.
 #[derive(Clone, Copy)]
-struct Parts {
+struct OptionalParts {
     uses_locks: bool,
     renews: bool,
     reads_queue: bool,
@@ -93,14 +93,14 @@ impl MysqlQueue {
     }
 
     /// Notes the requested lease.
-    pub(super) fn ask_for(&mut self, request: &Request) {
+    pub(super) fn note_request(&mut self, request: &Request) {
         self.shared.terms = request.terms;
         self.kind = request.kind;
     }
 
     /// If a request yields to waiters, returns a statement that fails when there are any, so
     /// that the server does not execute the rest of the packet. It takes no locks.
-    pub(super) fn yielding(&self, request: &Request) -> Option<String> {
+    pub(super) fn yield_statement(&self, request: &Request) -> Option<String> {
         if !request.yields || !self.is_ordered || !self.sees_waiters {
             return None;
         }
@@ -117,11 +117,11 @@ impl MysqlQueue {
     }
 
     /// Returns the statements that take this client's waiter out of the queue, if it may still be there.
-    pub(super) fn removal(&self, lacks: Lacks) -> Vec<String> {
-        self.removal_of(self.waiter.as_slice(), lacks)
+    pub(super) fn own_removal_statements(&self, lacks: UnsupportedSettings) -> Vec<String> {
+        self.removal_statements(self.waiter.as_slice(), lacks)
     }
 
-    fn removal_of(&self, waiters: &[Owner], lacks: Lacks) -> Vec<String> {
+    fn removal_statements(&self, waiters: &[Owner], lacks: UnsupportedSettings) -> Vec<String> {
         let Some(own) = &self.waiter else {
             return Vec::new();
         };
@@ -134,14 +134,18 @@ impl MysqlQueue {
             statements.push(statements::release_waiter_lock(own, lacks));
         }
         if self.position.has_hidden_sleeps && self.may_hide_sleeps {
-            statements.push(statements::LOG_AGAIN.to_owned());
+            statements.push(statements::RESTORE_SLOW_LOG.to_owned());
         }
         statements
     }
 
     /// Returns the statements that end the wait of these waiters.
-    pub(super) fn leave(&mut self, waiters: &[Owner], lacks: Lacks) -> Vec<String> {
-        let mut statements = self.removal_of(waiters, lacks);
+    pub(super) fn leave_statements(
+        &mut self,
+        waiters: &[Owner],
+        lacks: UnsupportedSettings,
+    ) -> Vec<String> {
+        let mut statements = self.removal_statements(waiters, lacks);
         let overtaken = self.shared.forget(waiters);
         if !overtaken.is_empty() {
             statements.insert(0, statements::pass_over(&overtaken));
@@ -155,7 +159,7 @@ impl MysqlQueue {
         self.waiter = None;
         let disconnected = std::mem::take(&mut self.position).disconnected;
         if !disconnected.is_empty() {
-            WakeSocket::wake(&disconnected, WOKEN).ok();
+            WakeSocket::wake(&disconnected, WAITERS_TO_WAKE).ok();
         }
     }
 
@@ -170,7 +174,7 @@ impl MysqlQueue {
             // The end of an earlier wait has undone it.
             client.hides_sleeps = false;
         }
-        let mut parts = Parts {
+        let mut parts = OptionalParts {
             uses_locks: self.can_sleep(client) && !self.position.is_far_back,
             renews: plan.renews && !self.position.is_unlisted,
             reads_queue: !self.position.is_unlisted,
@@ -195,7 +199,7 @@ impl MysqlQueue {
             };
 
             if let Some(hiding) = handles.hiding {
-                if exchange.failed_at(hiding).is_some() {
+                if exchange.error_code_at(hiding).is_some() {
                     self.may_hide_sleeps = false;
                     continue;
                 }
@@ -236,13 +240,14 @@ impl MysqlQueue {
         &self,
         client: &ReconnectingClient,
         waiter: &Waiter,
-        parts: Parts,
-        length: Duration,
+        parts: OptionalParts,
+        duration: Duration,
     ) -> (Packet, LookHandles) {
         let Waiter { key, id, .. } = waiter;
         let position = &self.position;
-        let sleep_for = |length| statements::sleep(key, id, &position.target, length, client.lacks);
-        let sleeps = parts.uses_locks && length.as_secs() > 0;
+        let sleep_for =
+            |duration| statements::sleep(key, id, &position.target, duration, client.lacks);
+        let sleeps = parts.uses_locks && duration.as_secs() > 0;
 
         let mut packet = Packet::default();
         let mut locks = None;
@@ -252,19 +257,19 @@ impl MysqlQueue {
         }
         let renewal = parts
             .renews
-            .then(|| packet.push(SQL.show_waiter(waiter, None)));
+            .then(|| packet.push(SQL.upsert_waiter(waiter, None)));
         let hides = sleeps && self.may_hide_sleeps && !client.hides_sleeps;
-        let hiding = hides.then(|| packet.push(statements::HIDE_SLEEPS));
+        let hiding = hides.then(|| packet.push(statements::DISABLE_SLOW_LOG));
         if sleeps {
-            locks = Some(packet.push(sleep_for(length)));
+            locks = Some(packet.push(sleep_for(duration)));
         }
 
         let checks_room = (parts.renews || position.is_server_crowded) && !position.is_far_back;
-        let connected = checks_room.then(|| packet.push(CONNECTIONS));
+        let connected = checks_room.then(|| packet.push(SHOW_CONNECTIONS));
         let select = packet.push(if parts.reads_queue {
             statements::select_key_and_queue(key, parts.uses_locks, client.lacks)
         } else {
-            ReconnectingClient::select_locks(&SQL.of_keys([key]))
+            ReconnectingClient::select_locks(&SQL.matches_keys([key]))
         });
 
         let handles = LookHandles {
@@ -296,14 +301,14 @@ impl MysqlQueue {
 
         if handles.sleeps && outcome.is_some() {
             self.failed_sleeps = 0;
-        } else if handles.sleeps || exchange.failed_at(statement).is_some() {
+        } else if handles.sleeps || exchange.error_code_at(statement).is_some() {
             self.failed_sleeps += 1;
         }
         // The user-level locks of Galera and TiDB are of no use here.
         let is_cluster = row.is_some_and(|row| row.at(0).is_none());
-        self.has_locks = !is_cluster && self.failed_sleeps < TRIES;
+        self.has_locks = !is_cluster && self.failed_sleeps < MAX_FAILED_SLEEPS;
 
-        if self.position.target != Target::QueueLock {
+        if self.position.target != SleepTarget::QueueLock {
             client.set_queue_lock(false);
         } else if handles.sleeps {
             client.set_queue_lock(outcome == Some("1"));
@@ -313,16 +318,16 @@ impl MysqlQueue {
     /// Returns what to try next, if the look has failed at a part that it can do without.
     fn without_refused_part(
         &mut self,
-        mut parts: Parts,
+        mut parts: OptionalParts,
         exchange: &Exchange,
         handles: &LookHandles,
-    ) -> Option<Parts> {
+    ) -> Option<OptionalParts> {
         if parts.uses_locks && !self.has_locks {
             parts.uses_locks = false;
             return Some(parts);
         }
 
-        let has_failed = |statement| exchange.failed_at(statement).is_some();
+        let has_failed = |statement| exchange.error_code_at(statement).is_some();
         let at_locks = handles.locks.is_some_and(has_failed);
         let at_renewal = handles.renewal.is_some_and(has_failed);
         let at_queue = parts.reads_queue && has_failed(handles.select);

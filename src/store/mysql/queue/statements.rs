@@ -5,17 +5,17 @@ use std::time::Duration;
 use crate::lock::{BLOCK_SLOT, Holder, Key, Owner, millis};
 use crate::store::WAITER_FORGOTTEN;
 use crate::store::mysql::client::ReconnectingClient;
-use crate::store::mysql::session::{Lacks, unless_galera};
+use crate::store::mysql::session::{UnsupportedSettings, unless_galera};
 use crate::store::mysql::sql::{SQL, lock_name};
 use crate::store::queue::WaiterAhead;
-use crate::store::sql::{LockTable, Result, StatementResult, holders, join};
+use crate::store::sql::{LockTable, Result, StatementResult, join, read_holders};
 
 /// The start of the name of a waiter's own lock. Its id follows.
 const WAITER_LOCK: &str = "dblock-waiter:";
 
 /// What a waiter sleeps on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) enum Target {
+pub(super) enum SleepTarget {
     /// The queue lock, which the first waiter keeps for its own lease.
     #[default]
     QueueLock,
@@ -30,24 +30,24 @@ pub(super) enum Target {
 pub(super) fn sleep(
     key: &Key,
     waiter: &Owner,
-    target: &Target,
-    length: Duration,
-    lacks: Lacks,
+    target: &SleepTarget,
+    duration: Duration,
+    lacks: UnsupportedSettings,
 ) -> String {
     let queue_lock = queue_lock(key);
     let own_lock = waiter_lock(waiter);
-    let seconds = length.as_secs();
+    let seconds = duration.as_secs();
 
     let mut calls = vec![take_once(&own_lock, 0)];
-    if *target != Target::QueueLock {
+    if *target != SleepTarget::QueueLock {
         // An attempt takes the queue lock even if it fails, and the first waiter needs it.
         calls.push(format!("IFNULL(RELEASE_LOCK({queue_lock}),0)"));
     }
     if seconds > 0 {
         let on_target = match target {
-            Target::QueueLock => take_once(&queue_lock, seconds),
-            Target::NextRelease => take_and_pass_on(&queue_lock, seconds),
-            Target::Waiter(id) => take_and_pass_on(&waiter_lock(id), seconds),
+            SleepTarget::QueueLock => take_once(&queue_lock, seconds),
+            SleepTarget::NextRelease => take_and_pass_on(&queue_lock, seconds),
+            SleepTarget::Waiter(id) => take_and_pass_on(&waiter_lock(id), seconds),
         };
         // After a reconnection, the waiter's former session may still have its lock. It takes that
         // over the moment that session ends, or it would pass for dead until its next look.
@@ -63,7 +63,7 @@ pub(super) fn sleep(
 /// Returns an expression that is `call` where waiters can sleep on user-level locks, and else null.
 /// Those of a Galera node are local to it, and TiDB's `IS_USED_LOCK` waits a second for each lock
 /// of another session.
-fn if_locks_work(call: &str, lacks: Lacks) -> String {
+fn if_locks_work(call: &str, lacks: UnsupportedSettings) -> String {
     // TiDB evaluates a constant call even in the branch of an `IF` that is not taken.
     if lacks.user_locks {
         return "NULL".to_owned();
@@ -75,10 +75,10 @@ fn if_locks_work(call: &str, lacks: Lacks) -> String {
 }
 
 /// Keeps a session's sleeps out of the server's slow query log.
-pub(super) const HIDE_SLEEPS: &str = "SET SESSION long_query_time=3600";
+pub(super) const DISABLE_SLOW_LOG: &str = "SET SESSION long_query_time=3600";
 
 /// Undoes that when the wait is over.
-pub(super) const LOG_AGAIN: &str = "SET SESSION long_query_time=DEFAULT";
+pub(super) const RESTORE_SLOW_LOG: &str = "SET SESSION long_query_time=DEFAULT";
 
 /// A lock that a session takes twice would have to be released twice.
 fn take_once(name: &str, seconds: u64) -> String {
@@ -94,22 +94,22 @@ fn take_and_pass_on(name: &str, seconds: u64) -> String {
 }
 
 /// Takes the queue lock if it is free.
-pub(in crate::store::mysql) fn take_queue_lock(key: &Key, lacks: Lacks) -> String {
+pub(in crate::store::mysql) fn take_queue_lock(key: &Key, lacks: UnsupportedSettings) -> String {
     let lock = take_once(&queue_lock(key), 0);
     format!("DO {}", if_locks_work(&lock, lacks))
 }
 
 /// Passes the queue lock to the next waiter.
-pub(in crate::store::mysql) fn pass_queue_lock(key: &Key, lacks: Lacks) -> String {
+pub(in crate::store::mysql) fn pass_queue_lock(key: &Key, lacks: UnsupportedSettings) -> String {
     release(&queue_lock(key), lacks)
 }
 
 /// Wakes those who sleep on a waiter's lock.
-pub(super) fn release_waiter_lock(waiter: &Owner, lacks: Lacks) -> String {
+pub(super) fn release_waiter_lock(waiter: &Owner, lacks: UnsupportedSettings) -> String {
     release(&waiter_lock(waiter), lacks)
 }
 
-fn release(name: &str, lacks: Lacks) -> String {
+fn release(name: &str, lacks: UnsupportedSettings) -> String {
     let unlock = format!("RELEASE_LOCK({name})");
     format!("DO {}", if_locks_work(&unlock, lacks))
 }
@@ -119,7 +119,7 @@ fn queue_lock(key: &Key) -> String {
 }
 
 fn waiter_lock(waiter: &Owner) -> String {
-    SQL.text(&format!("{WAITER_LOCK}{waiter}"))
+    SQL.text_literal(&format!("{WAITER_LOCK}{waiter}"))
 }
 
 /// Ages the rows of waiters until they no longer count. One that is alive after all renews its row,
@@ -128,13 +128,13 @@ pub(super) fn pass_over(waiters: &[WaiterAhead]) -> String {
     format!(
         "UPDATE dblock_waiter SET seen=seen-{} WHERE {}",
         SQL.millis(WAITER_FORGOTTEN),
-        SQL.of_unchanged_waiters(waiters)
+        SQL.matches_unchanged_waiters(waiters)
     )
 }
 
 /// A row of the table of waiters.
 #[derive(Debug)]
-pub(super) struct Listed {
+pub(super) struct ListedWaiter {
     pub id: Owner,
     pub seen: u64,
     pub waiting: Duration,
@@ -146,7 +146,7 @@ pub(super) struct Listed {
 pub(super) struct KeyAndQueue {
     pub rows: Vec<Holder>,
     /// In order of arrival.
-    pub waiters: Vec<Listed>,
+    pub waiters: Vec<ListedWaiter>,
     /// The server's connection limit.
     pub connections: u64,
 }
@@ -157,8 +157,12 @@ pub(super) struct KeyAndQueue {
 ///
 /// No part may scan a table, or `log_queries_not_using_indexes` would log each look. The condition
 /// on `place` is always true. It offers the primary key where most waiters have this key.
-pub(super) fn select_key_and_queue(key: &Key, checks_locks: bool, lacks: Lacks) -> String {
-    let rows = ReconnectingClient::select_locks(&SQL.of_keys([key]));
+pub(super) fn select_key_and_queue(
+    key: &Key,
+    checks_locks: bool,
+    lacks: UnsupportedSettings,
+) -> String {
+    let rows = ReconnectingClient::select_locks(&SQL.matches_keys([key]));
     let is_waiting = SQL.is_waiting(Some(key));
     let clock = SQL.clock;
     let session = if checks_locks {
@@ -179,7 +183,7 @@ pub(super) fn select_key_and_queue(key: &Key, checks_locks: bool, lacks: Lacks) 
 
 /// Reads the result of [`select_key_and_queue`], or that of a plain query for the key's rows.
 pub(super) fn read_key_and_queue(result: StatementResult) -> Result<KeyAndQueue> {
-    let limits = result.read(|row| row.optional("connections"))?;
+    let limits = result.read(|row| row.optional_number("connections"))?;
 
     let mut leases = StatementResult::default();
     let mut queue = StatementResult::default();
@@ -191,15 +195,15 @@ pub(super) fn read_key_and_queue(result: StatementResult) -> Result<KeyAndQueue>
         }
     }
 
-    let mut rows = holders(&leases)?;
+    let mut rows = read_holders(&leases)?;
     rows.sort_by_key(|row| row.grant.slot);
 
     let mut waiters = queue.read(|row| {
-        let waiter = Listed {
+        let waiter = ListedWaiter {
             id: Owner::from_store(row.text("waiter_id")?),
             seen: row.count("seen")?,
             waiting: millis(row.number("waiting_ms")?),
-            has_lock: row.optional::<u64>("waiter_session")?.is_some(),
+            has_lock: row.optional_number::<u64>("waiter_session")?.is_some(),
         };
         Ok((row.number::<u64>("place")?, waiter))
     })?;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::statements::{KeyAndQueue, Listed, Target};
+use super::statements::{KeyAndQueue, ListedWaiter, SleepTarget};
 use super::view::{Circumstances, Position};
 use crate::lock::Owner;
 use crate::store::Place;
@@ -33,7 +33,7 @@ fn polls(millis: u64) -> Wake {
 
 fn look(position: &mut Position, queue: &str, circumstances: Circumstances) -> QueueView {
     let own = Owner::generate();
-    let listed = |letter| Listed {
+    let listed = |letter| ListedWaiter {
         id: match letter {
             'W' | 'w' => own.clone(),
             'o' => Owner::from_store(uuid::Uuid::new_v4().to_string()),
@@ -109,7 +109,7 @@ fn a_waiter_sleeps_on_the_nearest_connected_one_unless_many_are_ahead() {
     ] {
         let mut position = Position::default();
         let view = look(&mut position, queue, USUAL);
-        let expected = Target::Waiter(view.ahead[index].id.clone());
+        let expected = SleepTarget::Waiter(view.ahead[index].id.clone());
         assert_eq!((position.target, view.pace), (expected, pace), "{queue}");
     }
 }
@@ -117,10 +117,10 @@ fn a_waiter_sleeps_on_the_nearest_connected_one_unless_many_are_ahead() {
 #[test]
 fn only_the_first_living_waiter_keeps_the_queue_lock() {
     for (queue, target) in [
-        ("Wc", Target::QueueLock),
-        ("ddW", Target::QueueLock),
-        ("oW", Target::NextRelease),
-        ("dw", Target::NextRelease),
+        ("Wc", SleepTarget::QueueLock),
+        ("ddW", SleepTarget::QueueLock),
+        ("oW", SleepTarget::NextRelease),
+        ("dw", SleepTarget::NextRelease),
     ] {
         let mut position = Position::default();
         look(&mut position, queue, USUAL);

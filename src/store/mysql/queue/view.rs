@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use super::statements::{KeyAndQueue, Listed, Target};
+use super::statements::{KeyAndQueue, ListedWaiter, SleepTarget};
 use crate::lock::{Holder, Owner};
 use crate::store::Place;
 use crate::store::queue::{
-    FRONT, POLL, POLL_OUTSIDE_QUEUE, Pace, QueueView, WaiterAhead, Wake, poll_by_place,
+    FRONT_WAITERS, POLL, POLL_OUTSIDE_QUEUE, Pace, QueueView, WaiterAhead, Wake,
+    poll_interval_for_place,
 };
 
 /// Largest number of a key's waiters that keep a connection.
-const CONNECTED: u64 = 64;
+const MAX_CONNECTED_WAITERS: u64 = 64;
 /// The longest pause of the first waiter for one of several slots, whose holders wake nobody.
 const POLL_FOR_SLOTS: Duration = Duration::from_millis(70);
 
@@ -30,7 +31,7 @@ pub(super) struct Circumstances {
 /// What the looks of the current wait have shown.
 #[derive(Debug, Default)]
 pub(super) struct Position {
-    pub target: Target,
+    pub target: SleepTarget,
     /// Whether the account may not use the table of waiters, and so waits unseen.
     pub is_unlisted: bool,
     /// Whether the server has no room for idle connections.
@@ -41,11 +42,11 @@ pub(super) struct Position {
     was_far: bool,
     /// The key's holder, and how many had arrived earlier.
     last_seen: Option<(Owner, usize)>,
-    /// Whether the key has passed this waiter by while it was next: see `follows_server`.
+    /// Whether the key has passed this waiter by while it was next: see `follows_server_queue`.
     was_bypassed: bool,
     /// The waiters near the front that may be pausing without a connection.
     pub disconnected: Vec<String>,
-    /// Whether a session has accepted [`super::statements::HIDE_SLEEPS`].
+    /// Whether a session has accepted [`super::statements::DISABLE_SLOW_LOG`].
     pub has_hidden_sleeps: bool,
 }
 
@@ -74,25 +75,27 @@ impl Position {
 
         // Older versions have no lock of their own, and neither has a waiter without a connection.
         let expects_locks = has_lock && !self.was_far;
-        let is_gone =
-            |other: &Listed| expects_locks && !other.has_lock && !other.id.predates_ordered_queue();
+        let is_gone = |other: &ListedWaiter| {
+            expects_locks && !other.has_lock && !other.id.predates_ordered_queue()
+        };
         let gone = earlier.iter().filter(|other| is_gone(other)).count();
         let place = Place {
             ahead: (earlier.len() - gone) as u64,
             waiting: (all.len() - gone) as u64,
         };
 
-        let follows_server = sleeps && self.follows_server(has_queue_lock, &found.rows, earlier);
+        let follows_server =
+            sleeps && self.follows_server_queue(has_queue_lock, &found.rows, earlier);
         let (target, pace) = if follows_server {
-            (Target::QueueLock, Pace::Back)
+            (SleepTarget::QueueLock, Pace::Back)
         } else {
             choose_target(earlier, place)
         };
-        let is_first = target == Target::QueueLock;
+        let is_first = target == SleepTarget::QueueLock;
         self.target = target;
 
         let wake = if is_far {
-            Wake::Polls(poll_by_place(place.ahead))
+            Wake::Polls(poll_interval_for_place(place.ahead))
         } else if !is_ordered || !(sleeps || reads_queue) {
             Wake::Polls(POLL_OUTSIDE_QUEUE)
         } else if sleeps && !(is_first && has_queue_lock) {
@@ -100,7 +103,7 @@ impl Position {
             let shortest = Duration::from_secs(1);
             Wake::ByServer { shortest }
         } else if !is_first {
-            Wake::Polls(poll_by_place(place.ahead))
+            Wake::Polls(poll_interval_for_place(place.ahead))
         } else if slots > 1 {
             Wake::Polls(POLL_FOR_SLOTS)
         } else {
@@ -131,11 +134,11 @@ impl Position {
     /// Returns whether the waiter has to go by the server's own queue for the queue lock, where each
     /// timeout costs the place. Older versions and accounts without the table of waiters do, and
     /// would pass the key among themselves for as long as more of them arrive.
-    fn follows_server(
+    fn follows_server_queue(
         &mut self,
         has_queue_lock: bool,
         rows: &[Holder],
-        earlier: &[Listed],
+        earlier: &[ListedWaiter],
     ) -> bool {
         let is_next = !earlier.iter().any(|other| other.has_lock);
 
@@ -152,7 +155,7 @@ impl Position {
     /// Returns whether the waiter should not keep a connection, because so many are ahead or the
     /// server has no room. On a small server, half of the connections are left to other clients.
     fn note_distance(&mut self, found: &KeyAndQueue, earlier: usize) -> bool {
-        let connected = (found.connections / 2).clamp(2, CONNECTED) as usize;
+        let connected = (found.connections / 2).clamp(2, MAX_CONNECTED_WAITERS) as usize;
         self.disconnected = found
             .waiters
             .iter()
@@ -169,17 +172,17 @@ impl Position {
 }
 
 /// Returns what a waiter sleeps on, and how long, given the waiters that have arrived before it.
-fn choose_target(earlier: &[Listed], place: Place) -> (Target, Pace) {
+fn choose_target(earlier: &[ListedWaiter], place: Place) -> (SleepTarget, Pace) {
     let connected: Vec<_> = earlier.iter().filter(|other| other.has_lock).collect();
-    if let Some(behind_front) = connected.len().checked_sub(FRONT) {
+    if let Some(behind_front) = connected.len().checked_sub(FRONT_WAITERS) {
         let further_ahead = connected[behind_front / 3];
-        return (Target::Waiter(further_ahead.id.clone()), Pace::Back);
+        return (SleepTarget::Waiter(further_ahead.id.clone()), Pace::Back);
     }
 
     let target = match connected.last() {
-        Some(next) => Target::Waiter(next.id.clone()),
-        None if place.ahead > 0 => Target::NextRelease,
-        None => Target::QueueLock,
+        Some(next) => SleepTarget::Waiter(next.id.clone()),
+        None if place.ahead > 0 => SleepTarget::NextRelease,
+        None => SleepTarget::QueueLock,
     };
     (target, Pace::Front)
 }

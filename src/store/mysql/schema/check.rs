@@ -1,6 +1,8 @@
 //! The check that the tables guarantee exclusion.
 
-use super::definition::{Column, HISTORY, LOCKS, NO_COLUMN, TABLES, TableSchema, show};
+use super::definition::{
+    Column, HISTORY, LOCKS, NO_COLUMN, TABLES, TableSchema, read_table_schema,
+};
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::phrases::{self, RUN_INIT};
 use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlClient, StatementResult};
@@ -12,15 +14,15 @@ const VERSION: u32 = 1;
 
 /// Columns that tables of an earlier version lack, and that locks can do without.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::store::mysql) struct Missing(Vec<String>);
+pub(in crate::store::mysql) struct MissingColumns(Vec<String>);
 
-impl Missing {
+impl MissingColumns {
     pub(in crate::store::mysql) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Removes the columns that a table lacks from a row.
-    pub(in crate::store::mysql) fn without(
+    pub(in crate::store::mysql) fn strip_from_row(
         &self,
         table: &str,
         mut row: Vec<Assignment>,
@@ -45,15 +47,15 @@ impl Missing {
 
 /// The positions in a packet of the results that [`judge`] needs.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::store::mysql) struct Described {
+pub(in crate::store::mysql) struct SchemaHandles {
     version: Handle,
     shown: Handle,
 }
 
 /// Adds the queries for [`judge`] to a packet. They cost a server next to nothing, while
 /// its information schema would take longer than the whole attempt.
-pub(in crate::store::mysql) fn describe(packet: &mut Packet) -> Described {
-    Described {
+pub(in crate::store::mysql) fn push_schema_queries(packet: &mut Packet) -> SchemaHandles {
+    SchemaHandles {
         version: packet.push("SELECT value FROM dblock_meta WHERE name='schema_version'"),
         shown: packet.push("SHOW CREATE TABLE dblock_lock"),
     }
@@ -61,7 +63,7 @@ pub(in crate::store::mysql) fn describe(packet: &mut Packet) -> Described {
 
 /// Why dblock refuses the tables.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::store::mysql) enum Fault {
+pub(in crate::store::mysql) enum SchemaFault {
     NewerVersion(u32),
     /// A column has another collation. The text names it.
     Collation(String),
@@ -69,7 +71,7 @@ pub(in crate::store::mysql) enum Fault {
     Other(String),
 }
 
-impl Fault {
+impl SchemaFault {
     /// Returns the error with its remedy. For a wrong collation, it reads the definitions of all tables.
     pub(in crate::store::mysql) fn explain(self, client: &mut ReconnectingClient) -> StoreError {
         let with_comparison = |text| format!("{text}; compare with 'dblock init --print-sql'");
@@ -97,7 +99,7 @@ fn collation_statements(client: &mut ReconnectingClient) -> Result<Vec<String>> 
     // The lock table comes last. If the administrator is interrupted, dblock then still refuses it,
     // and shows the remaining statements.
     for want in TABLES.iter().rev() {
-        if let Some(table) = show(client, &want.name)? {
+        if let Some(table) = read_table_schema(client, &want.name)? {
             statements.extend(restore_collations(want, &table));
         }
     }
@@ -124,14 +126,14 @@ fn restore_collations(want: &TableSchema, table: &TableSchema) -> Option<String>
 
 /// Judges the results of [`describe`], and returns the columns that the lock table
 /// lacks. Returns `None` if the packet failed earlier.
-pub(in crate::store::mysql) fn judge(
+pub(in crate::store::mysql) fn judge_schema(
     exchange: &Exchange,
-    Described { version, shown }: Described,
-) -> Option<Result<Missing, Fault>> {
+    SchemaHandles { version, shown }: SchemaHandles,
+) -> Option<Result<MissingColumns, SchemaFault>> {
     // The server's error would advise `dblock init`, which cannot add these columns.
-    if exchange.failed_at(version) == Some(NO_COLUMN) {
+    if exchange.error_code_at(version) == Some(NO_COLUMN) {
         let text = "the table dblock_meta must have the columns name and value";
-        return Some(Err(Fault::Other(text.to_owned())));
+        return Some(Err(SchemaFault::Other(text.to_owned())));
     }
 
     let version = exchange.get(version)?;
@@ -139,42 +141,47 @@ pub(in crate::store::mysql) fn judge(
     Some(check_lock_table(version, shown))
 }
 
-fn check_lock_table(version: &StatementResult, shown: &StatementResult) -> Result<Missing, Fault> {
+fn check_lock_table(
+    version: &StatementResult,
+    shown: &StatementResult,
+) -> Result<MissingColumns, SchemaFault> {
     check_version(version)?;
 
-    let Some(table) = TableSchema::from_shown(shown) else {
-        return Err(Fault::Other("dblock_lock is not a table".to_owned()));
+    let Some(table) = TableSchema::from_show_create(shown) else {
+        return Err(SchemaFault::Other("dblock_lock is not a table".to_owned()));
     };
     let want = &TABLES[0];
     check_table(want, &table)?;
-    Ok(missing(want, &table))
+    Ok(missing_columns(want, &table))
 }
 
 /// Returns the columns that a table of an earlier version lacks, and that dblock can do
 /// without.
-fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
+fn missing_columns(want: &TableSchema, table: &TableSchema) -> MissingColumns {
     let names = want
-        .lacking(table)
+        .columns_missing_from(table)
         .filter(|column| column.is_nullable() && !column.is_optional())
         .map(|column| format!("{}.{}", want.name, column.name))
         .collect();
-    Missing(names)
+    MissingColumns(names)
 }
 
 /// Reads the definitions of the tables, judges the lock table, and returns the
 /// columns that it and the history lack.
-pub(in crate::store::mysql) fn inspect(client: &mut ReconnectingClient) -> Result<Missing> {
+pub(in crate::store::mysql) fn inspect_tables(
+    client: &mut ReconnectingClient,
+) -> Result<MissingColumns> {
     let mut packet = Packet::default();
-    let described = describe(&mut packet);
+    let described = push_schema_queries(&mut packet);
     let exchange = client.exchange(&packet);
-    let mut found = match judge(&exchange, described) {
+    let mut found = match judge_schema(&exchange, described) {
         Some(verdict) => verdict.map_err(|fault| fault.explain(client))?,
         None => return Err(exchange.failure()),
     };
 
     let history = TABLES.iter().find(|table| table.name == HISTORY);
-    if let (Some(want), Some(table)) = (history, show(client, HISTORY)?) {
-        found.0.extend(missing(want, &table).0);
+    if let (Some(want), Some(table)) = (history, read_table_schema(client, HISTORY)?) {
+        found.0.extend(missing_columns(want, &table).0);
     }
     Ok(found)
 }
@@ -182,7 +189,7 @@ pub(in crate::store::mysql) fn inspect(client: &mut ReconnectingClient) -> Resul
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
 pub(in crate::store::mysql) fn check_tokens(client: &mut ReconnectingClient) -> Result<()> {
-    let next_token = show(client, LOCKS)?
+    let next_token = read_table_schema(client, LOCKS)?
         .and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok())
         .unwrap_or(0);
     if next_token < LAST_TOKEN {
@@ -198,22 +205,22 @@ pub(in crate::store::mysql) fn check_tokens(client: &mut ReconnectingClient) -> 
 /// The counter value at which the table counts as out of tokens, because so few are left.
 const LAST_TOKEN: u64 = u64::MAX - 1000;
 
-fn check_version(found: &StatementResult) -> Result<(), Fault> {
+fn check_version(found: &StatementResult) -> Result<(), SchemaFault> {
     let unsupported = "the table dblock_meta has no schema version that this dblock supports";
     match found.cell(0) {
         Some(VERSION) => Ok(()),
-        Some(newer) if newer > VERSION => Err(Fault::NewerVersion(newer)),
+        Some(newer) if newer > VERSION => Err(SchemaFault::NewerVersion(newer)),
         // `dblock init` inserts a missing version, but overwrites none.
-        _ if found.rows.is_empty() => Err(Fault::Other(format!("{unsupported}: {RUN_INIT}"))),
-        _ => Err(Fault::Other(unsupported.to_owned())),
+        _ if found.rows.is_empty() => Err(SchemaFault::Other(format!("{unsupported}: {RUN_INIT}"))),
+        _ => Err(SchemaFault::Other(unsupported.to_owned())),
     }
 }
 
 /// Fails if a table does not guarantee mutual exclusion, or would refuse a lease.
-pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), Fault> {
+pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), SchemaFault> {
     let engine = table.option("ENGINE=").unwrap_or_default();
     if !engine.eq_ignore_ascii_case("InnoDB") {
-        return Err(Fault::Other(format!(
+        return Err(SchemaFault::Other(format!(
             "the table dblock_lock uses the engine '{engine}', but locks need InnoDB"
         )));
     }
@@ -225,60 +232,66 @@ pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(),
             None if column.can_be_left_out() => {}
             None => {
                 let text = format!("the table dblock_lock has no column {name}");
-                return Err(Fault::Other(text));
+                return Err(SchemaFault::Other(text));
             }
         }
     }
 
-    if let Some(extra) = table.lacking(want).find(|column| !column.can_be_left_out()) {
-        return Err(Fault::Other(format!(
+    if let Some(extra) = table
+        .columns_missing_from(want)
+        .find(|column| !column.can_be_left_out())
+    {
+        return Err(SchemaFault::Other(format!(
             "the column dblock_lock.{} does not belong to dblock and needs a default value",
             extra.name
         )));
     }
-    check_key(&table.keys).map_err(Fault::Other)?;
+    check_key(&table.keys).map_err(SchemaFault::Other)?;
 
     // Last, because `dblock init` would add a dropped `slot`, but not put it into the primary key.
-    match want.lacking(table).find(|column| !column.is_nullable()) {
-        Some(Column { name, .. }) => Err(Fault::Other(format!(
+    match want
+        .columns_missing_from(table)
+        .find(|column| !column.is_nullable())
+    {
+        Some(Column { name, .. }) => Err(SchemaFault::Other(format!(
             "the table dblock_lock is from an earlier version and lacks the column {name}: {RUN_INIT}"
         ))),
         None => Ok(()),
     }
 }
 
-fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), Fault> {
+fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), SchemaFault> {
     let name = &want.name;
     let shown = &found.definition;
     let describe =
         |must: &str| format!("the column dblock_lock.{name} is '{shown}' and must {must}");
 
-    let has_other_type =
-        found.kind() != want.kind() || found.has("UNSIGNED") != want.has("UNSIGNED");
+    let has_other_type = found.base_type() != want.base_type()
+        || found.has_words("UNSIGNED") != want.has_words("UNSIGNED");
 
     let must = if has_other_type {
-        let unsigned = if want.has("UNSIGNED") {
+        let unsigned = if want.has_words("UNSIGNED") {
             " unsigned"
         } else {
             ""
         };
-        format!("be {}{unsigned}", want.kind()).to_ascii_lowercase()
+        format!("be {}{unsigned}", want.base_type()).to_ascii_lowercase()
     } else if let Some(width) = want.width()
         && found.width().is_some_and(|found| found < width)
     {
         format!("hold {width} characters")
     } else if let Some(collation) = want.lost_collation(found, table) {
         let must = format!("have the collation {}", collation.to_ascii_lowercase());
-        return Err(Fault::Collation(describe(&must)));
+        return Err(SchemaFault::Collation(describe(&must)));
     } else if found.is_nullable() != want.is_nullable() {
         let not = if want.is_nullable() { "" } else { "not " };
         format!("{not}allow NULL")
-    } else if want.has("AUTO_INCREMENT") && !found.has("AUTO_INCREMENT") {
+    } else if want.has_words("AUTO_INCREMENT") && !found.has_words("AUTO_INCREMENT") {
         "be AUTO_INCREMENT".to_owned()
     } else {
         return Ok(());
     };
-    Err(Fault::Other(describe(&must)))
+    Err(SchemaFault::Other(describe(&must)))
 }
 
 /// The primary key must be exactly (lock_key, slot), without any other unique key:

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use crate::store::Result;
 use crate::store::mysql::client::ReconnectingClient;
-use crate::store::sql::{OptionalColumn, StatementResult, statements};
+use crate::store::sql::{OptionalColumn, StatementResult, split_statements};
 
 /// The statements that create the tables.
 pub(in crate::store::mysql) const SCHEMA: &str = include_str!("../../../../schema.sql");
@@ -16,7 +16,7 @@ pub(in crate::store::mysql) const HISTORY: &str = "dblock_history";
 pub(in crate::store::mysql) const NO_COLUMN: &str = "1054";
 
 pub(super) static TABLES: LazyLock<Vec<TableSchema>> = LazyLock::new(|| {
-    statements(SCHEMA)
+    split_statements(SCHEMA)
         .iter()
         .filter_map(|statement| TableSchema::parse(statement))
         .collect()
@@ -54,7 +54,7 @@ const KEYS: [&str; 6] = [
 ];
 
 /// Removes the quotes and spaces from a name, or from the definition of a key.
-pub(super) fn bare(text: &str) -> String {
+pub(super) fn strip_quotes_and_spaces(text: &str) -> String {
     text.replace(['`', ' '], "")
 }
 
@@ -73,15 +73,15 @@ impl TableSchema {
             .partition(|line| KEYS.iter().any(|word| line.starts_with(word)));
 
         Some(Self {
-            name: bare(name),
+            name: strip_quotes_and_spaces(name),
             columns: columns.into_iter().filter_map(Column::parse).collect(),
-            keys: keys.into_iter().map(bare).collect(),
+            keys: keys.into_iter().map(strip_quotes_and_spaces).collect(),
             options: options.to_owned(),
         })
     }
 
     /// Parses the result of `SHOW CREATE TABLE`.
-    pub(super) fn from_shown(shown: &StatementResult) -> Option<Self> {
+    pub(super) fn from_show_create(shown: &StatementResult) -> Option<Self> {
         let create: String = shown.cell(1)?;
         Self::parse(&create)
     }
@@ -93,7 +93,10 @@ impl TableSchema {
     }
 
     /// Returns the columns that `table` lacks.
-    pub(super) fn lacking<'a>(&'a self, table: &TableSchema) -> impl Iterator<Item = &'a Column> {
+    pub(super) fn columns_missing_from<'a>(
+        &'a self,
+        table: &TableSchema,
+    ) -> impl Iterator<Item = &'a Column> {
         self.columns
             .iter()
             .filter(|column| table.column(&column.name).is_none())
@@ -121,66 +124,69 @@ impl Column {
     }
 
     /// Returns what follows a word of the definition, or `None` without this word.
-    pub(super) fn after(&self, word: &str) -> Option<&str> {
+    pub(super) fn text_after(&self, word: &str) -> Option<&str> {
         let (_, rest) = self.capitals.split_once(word)?;
         rest.split([' ', ')']).next()
     }
 
     /// Returns the type without its length.
-    pub(super) fn kind(&self) -> &str {
+    pub(super) fn base_type(&self) -> &str {
         self.capitals.split([' ', '(']).next().unwrap_or_default()
     }
 
     /// Returns the length of a text, in characters.
     pub(super) fn width(&self) -> Option<u64> {
-        self.after("CHAR(")?.parse().ok()
+        self.text_after("CHAR(")?.parse().ok()
     }
 
     /// Returns the collation. A server shows it only if it differs from that of the table,
     /// or from the character set's default, which does not compare bytewise.
     pub(super) fn collation<'a>(&'a self, table: &'a TableSchema) -> &'a str {
-        self.after("COLLATE ")
-            .or(self.after("CHARACTER SET "))
+        self.text_after("COLLATE ")
+            .or(self.text_after("CHARACTER SET "))
             .or(table.option("COLLATE="))
             .unwrap_or_default()
     }
 
     /// Returns the collation that this column of `schema.sql` needs, if `found` in `table` has another.
     pub(super) fn lost_collation(&self, found: &Column, table: &TableSchema) -> Option<&str> {
-        self.after("COLLATE ")
+        self.text_after("COLLATE ")
             .filter(|wanted| !found.collation(table).eq_ignore_ascii_case(wanted))
     }
 
-    pub(super) fn has(&self, words: &str) -> bool {
+    pub(super) fn has_words(&self, words: &str) -> bool {
         self.capitals.contains(words)
     }
 
     pub(super) fn is_nullable(&self) -> bool {
-        !self.has("NOT NULL")
+        !self.has_words("NOT NULL")
     }
 
     /// Returns whether it is a column of the history that runs do without in silence.
     pub(super) fn is_optional(&self) -> bool {
-        OptionalColumn::named(&self.name).is_some()
+        OptionalColumn::from_name(&self.name).is_some()
     }
 
     /// Returns whether an INSERT may omit it.
     pub(super) fn can_be_left_out(&self) -> bool {
-        self.is_nullable() || self.has("DEFAULT") || self.has(" AS ")
+        self.is_nullable() || self.has_words("DEFAULT") || self.has_words(" AS ")
     }
 }
 
 /// Reads the definition of a table, with its token counter, if the account can see one.
-pub(super) fn show(client: &mut ReconnectingClient, table: &str) -> Result<Option<TableSchema>> {
+pub(super) fn read_table_schema(
+    client: &mut ReconnectingClient,
+    table: &str,
+) -> Result<Option<TableSchema>> {
     let shown = client.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
-    Ok(shown.as_ref().and_then(TableSchema::from_shown))
+    Ok(shown.as_ref().and_then(TableSchema::from_show_create))
 }
 
 /// Returns whether the result of `SHOW CREATE TABLE` has a column.
 pub(in crate::store::mysql) fn has_column(shown: &StatementResult, name: &str) -> bool {
-    TableSchema::from_shown(shown).is_some_and(|table| table.column(name).is_some())
+    TableSchema::from_show_create(shown).is_some_and(|table| table.column(name).is_some())
 }
 
-pub(super) fn identifier(name: &str) -> String {
+pub(super) fn quote_identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }

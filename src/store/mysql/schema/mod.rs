@@ -17,7 +17,9 @@ mod script;
 mod tests;
 mod upgrade;
 
-pub(super) use check::{Described, Missing, check_tokens, describe, inspect, judge};
+pub(super) use check::{
+    MissingColumns, SchemaHandles, check_tokens, inspect_tables, judge_schema, push_schema_queries,
+};
 pub(super) use definition::{HISTORY, LOCKS, NO_COLUMN, SCHEMA, has_column};
 pub(super) use script::script;
 pub(super) use upgrade::{ENABLE_TRIMMING, init, pending_upgrade};

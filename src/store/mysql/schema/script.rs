@@ -1,12 +1,12 @@
 //! The statements that `dblock init --print-sql` prints.
 
-use super::definition::{SCHEMA, identifier};
+use super::definition::{SCHEMA, quote_identifier};
 
 /// Returns the statements that also create the account of `user`, who logs in from
 /// `host`, and grant its rights. The account is locked until somebody sets its password,
 /// which does not belong in a script. Without a user, that part stays a comment.
 pub(in crate::store::mysql) fn script(database: &str, user: Option<&str>, host: &str) -> String {
-    let database = identifier(database);
+    let database = quote_identifier(database);
     let begin = format!("CREATE DATABASE IF NOT EXISTS {database};\nUSE {database};\n\n");
     let Some(user) = user else {
         return begin + &SCHEMA.replace("`DATABASE`", &database);

@@ -1,19 +1,19 @@
 use super::check::{check_key, check_table};
 use super::definition::{Column, HISTORY, SCHEMA, TABLES, TableSchema};
-use crate::store::sql::{self, statements};
+use crate::store::sql::{self, split_statements};
 
 #[test]
 fn parses_columns_from_the_schema_file() {
-    assert!(statements(SCHEMA).iter().all(|s| !s.contains("--")));
+    assert!(split_statements(SCHEMA).iter().all(|s| !s.contains("--")));
     let column = |name: &str| {
         let mut columns = TABLES[0].columns.iter();
         columns.find(|column| column.name == name).expect(name)
     };
     let key = column("lock_key");
-    assert_eq!((key.kind(), key.width()), ("VARCHAR", Some(255)));
-    assert_eq!(key.after("COLLATE "), Some("UTF8MB4_BIN"));
+    assert_eq!((key.base_type(), key.width()), ("VARCHAR", Some(255)));
+    assert_eq!(key.text_after("COLLATE "), Some("UTF8MB4_BIN"));
     assert_eq!(column("owner_id").width(), Some(36));
-    assert!(column("token").has("AUTO_INCREMENT") && column("token").has("UNSIGNED"));
+    assert!(column("token").has_words("AUTO_INCREMENT") && column("token").has_words("UNSIGNED"));
     let left_out: Vec<_> = ["note", "renewals", "token"]
         .map(|name| column(name).can_be_left_out())
         .into();

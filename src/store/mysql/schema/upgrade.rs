@@ -1,9 +1,9 @@
 //! Creating the tables, and adding what those of an earlier version lack.
 
-use super::check::{check_tokens, inspect};
-use super::definition::{SCHEMA, TABLES, identifier, show};
+use super::check::{check_tokens, inspect_tables};
+use super::definition::{SCHEMA, TABLES, quote_identifier, read_table_schema};
 use crate::store::mysql::client::ReconnectingClient;
-use crate::store::sql::{self, Addition, SqlClient, statements};
+use crate::store::sql::{self, Addition, SqlClient, split_statements};
 use crate::store::{Finding, Initialized, Result, StoreError};
 
 /// The mark that lets runs delete old history. `schema.sql` sets it in a new database.
@@ -30,12 +30,12 @@ fn compare(client: &mut ReconnectingClient) -> Result<Comparison> {
         suffices: true,
     };
     for want in TABLES.iter() {
-        let Some(table) = show(client, &want.name)? else {
+        let Some(table) = read_table_schema(client, &want.name)? else {
             found.unseen.push(&want.name);
             continue;
         };
 
-        for column in want.lacking(&table) {
+        for column in want.columns_missing_from(&table) {
             found.suffices &= column.is_optional();
             if column.can_be_left_out() {
                 let table = &want.name;
@@ -58,18 +58,18 @@ pub(in crate::store::mysql) fn pending_upgrade(
 ) -> Result<Option<Finding>> {
     let found = compare(client)?;
     if found.additions.is_empty() {
-        return Ok(sql::partly_checked(&found.unseen));
+        return Ok(sql::partly_checked_finding(&found.unseen));
     }
 
     let database: Option<String> = client.ask("SELECT DATABASE()")?.cell(0);
     let mut preamble = Vec::new();
     if let Some(name) = database {
-        preamble.push(format!("USE {}", identifier(&name)));
+        preamble.push(format!("USE {}", quote_identifier(&name)));
     }
     preamble.push(SHORT_LOCK_TIMEOUT.to_owned());
 
-    let remedy = sql::for_administrator(&preamble, &found.additions);
-    Ok(sql::incomplete(&found.additions, remedy))
+    let remedy = sql::administrator_advice(&preamble, &found.additions);
+    Ok(sql::incomplete_schema_finding(&found.additions, remedy))
 }
 
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
@@ -82,7 +82,7 @@ pub(in crate::store::mysql) fn init(client: &mut ReconnectingClient) -> Result<I
     } = compare(client)?;
     let all_exist = unseen.is_empty();
 
-    let mut steps = statements(SCHEMA);
+    let mut steps = split_statements(SCHEMA);
     let mut changed = Initialized::Created;
     if !additions.is_empty() {
         steps.push(SHORT_LOCK_TIMEOUT.to_owned());
@@ -92,7 +92,7 @@ pub(in crate::store::mysql) fn init(client: &mut ReconnectingClient) -> Result<I
 
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
-    let state = match inspect(client) {
+    let state = match inspect_tables(client) {
         Ok(_) if all_exist && additions.is_empty() => Initialized::Unchanged,
         Ok(_) if all_exist && suffices => match client.exchange_all(&steps) {
             Ok(_) => changed,
@@ -101,7 +101,7 @@ pub(in crate::store::mysql) fn init(client: &mut ReconnectingClient) -> Result<I
         },
         Ok(_) | Err(StoreError::Schema(_)) => {
             client.exchange_all(&steps)?;
-            inspect(client)?;
+            inspect_tables(client)?;
             changed
         }
         Err(other) => return Err(other),

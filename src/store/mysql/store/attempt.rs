@@ -1,17 +1,18 @@
 //! An attempt to acquire a lease: its packet, and what the answers mean.
 
-use super::{Checked, HistoryMode, MysqlStore};
+use super::{CheckedTables, HistoryMode, MysqlStore};
 use crate::lock::{Grant, Holder, Key, Request, State};
 use crate::store::mysql::client::ReconnectingClient;
-use crate::store::mysql::group::{Group, GroupNeed};
+use crate::store::mysql::group::{GroupMembership, GroupNeed};
 use crate::store::mysql::locks::{self, WriterExclusion};
 use crate::store::mysql::queue;
-use crate::store::mysql::schema::{self, Described};
+use crate::store::mysql::schema::{self, SchemaHandles};
 use crate::store::mysql::session::{IS_IN_TRANSACTION, unless_galera};
 use crate::store::mysql::sql::{ASSERTION_FAILED, BEGIN, COMMIT, SQL};
 use crate::store::parts::Locks;
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, StatementResult, Success, holders,
+    self, Exchange, Handle, LockTable, OnSuccessRow, Packet, Result, SqlClient, StatementResult,
+    read_holders,
 };
 use crate::store::{Acquired, StoreError};
 
@@ -21,7 +22,7 @@ const DEADLOCK: &str = "1213";
 /// Where the statements of an attempt to acquire are in its packet.
 struct AttemptHandles {
     /// The definition of the lock table, in the first attempt.
-    described: Option<Described>,
+    described: Option<SchemaHandles>,
     /// Fails if the request has to yield to waiters.
     nobody_waits: Option<Handle>,
     /// Fails if a shared request meets a writer.
@@ -43,7 +44,7 @@ impl MysqlStore {
     pub(super) fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
         // The first attempt's statements depend on the server's greeting.
         if self.client.has_reliable_transactions.is_none() {
-            self.client.prepare();
+            self.client.connect_early();
         }
 
         sql::acquire(request, |success| {
@@ -54,21 +55,25 @@ impl MysqlStore {
     fn attempt_packet(
         &self,
         request: &Request,
-        success: Success,
+        success: OnSuccessRow,
         exclusion: Option<WriterExclusion>,
     ) -> (Packet, AttemptHandles) {
         let key = &request.key;
         let mut packet = Packet::default();
-        let described = (self.checked == Checked::Nothing).then(|| schema::describe(&mut packet));
+        let described = (self.checked == CheckedTables::Nothing)
+            .then(|| schema::push_schema_queries(&mut packet));
         if !request.former.is_empty() {
-            packet.push(SQL.delete_locks(&SQL.of_owners(key, &request.former)));
+            packet.push(SQL.delete_locks(&SQL.matches_owners(key, &request.former)));
         }
-        let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
+        let nobody_waits = self
+            .queue
+            .yield_statement(request)
+            .map(|sql| packet.push(sql));
         let no_writer = exclusion
             .as_ref()
             .map(|exclusion| packet.push(&exclusion.check));
 
-        let [lock, delete_if_free, insert] = locks::take(request, success, &self.missing);
+        let [lock, delete_if_free, insert] = locks::take_slot(request, success, &self.missing);
         let begin = packet.push(BEGIN);
         if let Some(exclusion) = exclusion {
             packet.extend(exclusion.statements);
@@ -85,7 +90,7 @@ impl MysqlStore {
         let is_intact = packet.push(IS_IN_TRANSACTION);
         let commit = packet.push(COMMIT);
 
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
         let is_reliable = if self.client.has_reliable_transactions.is_none() {
             let is_not_galera = unless_galera("1", self.client.lacks);
             Some(packet.push(format!("SELECT {is_not_galera}")))
@@ -114,7 +119,7 @@ impl MysqlStore {
     fn attempt(
         &mut self,
         request: &Request,
-        success: Success,
+        success: OnSuccessRow,
         exclusion: Option<WriterExclusion>,
     ) -> Result<Acquired> {
         self.state.decision.forget_rows();
@@ -124,33 +129,33 @@ impl MysqlStore {
         // the client has given up, and grant a lease to nobody.
         let exchange = self
             .client
-            .needing(GroupNeed::Online, |client| client.exchange(&packet));
+            .with_group_need(GroupNeed::Online, |client| client.exchange(&packet));
 
         // A failure must not be mistaken for a busy key. Check the table's definition first: a
         // wrong definition may make the attempt fail, and is more useful to report than the
         // server's error.
         let has_begun = exchange.get(handles.begin).is_some();
         if let Some(described) = handles.described
-            && let Some(verdict) = schema::judge(&exchange, described)
+            && let Some(verdict) = schema::judge_schema(&exchange, described)
         {
             if verdict.is_err() && has_begun {
                 // Delete by owner alone, because the table's keys are unreliable. The schema error
                 // is returned even if this fails.
-                let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
+                let own = format!("owner_id={}", SQL.text_literal(request.owner.as_str()));
                 self.client.ask(SQL.delete_locks(&own)).ok();
             }
             let missing = verdict.map_err(|fault| fault.explain(&mut self.client))?;
-            self.checked = Checked::Locks;
+            self.checked = CheckedTables::Locks;
             if !missing.is_empty() {
                 let lacks_columns = self.look_for_missing_columns();
-                if lacks_columns && exchange.failed_at(handles.insert).is_some() {
+                if lacks_columns && exchange.error_code_at(handles.insert).is_some() {
                     return self.acquire_lease(request);
                 }
             }
         }
 
         if let Some(check) = handles.nobody_waits
-            && let Some(code) = exchange.failed_at(check)
+            && let Some(code) = exchange.error_code_at(check)
         {
             if code == ASSERTION_FAILED {
                 return self.holders(Some(&request.key)).map(Acquired::Queued);
@@ -163,10 +168,10 @@ impl MysqlStore {
         }
 
         if let Some(check) = handles.no_writer
-            && exchange.failed_at(check) == Some(ASSERTION_FAILED)
+            && exchange.error_code_at(check) == Some(ASSERTION_FAILED)
         {
             // Without the exclusion, the reader must not run even if the writer has left meanwhile.
-            return self.attempt(request, success, None).map(contest_grant);
+            return self.attempt(request, success, None).map(mark_contested);
         }
 
         let has_committed = exchange.get(handles.commit).is_some();
@@ -175,7 +180,7 @@ impl MysqlStore {
             // Do not leave a transaction open.
             self.client.disconnect();
         }
-        if exchange.failed_at(handles.insert) == Some(locks::NO_TOKEN) {
+        if exchange.error_code_at(handles.insert) == Some(locks::NO_TOKEN) {
             schema::check_tokens(&mut self.client)?;
         }
         exchange.answer(handles.commit)?;
@@ -187,7 +192,7 @@ impl MysqlStore {
         let answer = self.read_grant(request, exchange, handles.rows, handles.expired)?;
         if !is_intact {
             // The token was allocated without the row lock, and may be older than another holder's.
-            return Ok(contest_grant(answer));
+            return Ok(mark_contested(answer));
         }
         Ok(answer)
     }
@@ -205,14 +210,14 @@ impl MysqlStore {
             && row_lock.is_held_by_old_host(key, slot)
         {
             let rows = self.holders(Some(key))?;
-            return Ok(Acquired::Busy(sql::still_held(rows, slot)));
+            return Ok(Acquired::Busy(sql::show_as_held(rows, slot)));
         }
 
         let answer = self.acquire_lease(request)?;
         let Some(row_lock) = &mut self.row_lock else {
             return Ok(answer);
         };
-        sql::unless_rival_is_locked(answer, request, |slots| row_lock.is_any_locked(key, slots))
+        sql::contest_if_rival_locked(answer, request, |slots| row_lock.is_any_locked(key, slots))
     }
 
     /// Finds out from the rows whether a committed attempt got the slot.
@@ -223,11 +228,11 @@ impl MysqlStore {
         rows: Handle,
         expired: Option<Handle>,
     ) -> Result<Acquired> {
-        let found = match exchange.answer(rows).and_then(holders) {
+        let found = match exchange.answer(rows).and_then(read_holders) {
             // A Galera node may refuse the first query after a commit, and the commit itself may
             // not have taken effect.
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
-            Ok(_) if self.client.lacks.group == Group::Member => {
+            Ok(_) if self.client.lacks.group == GroupMembership::Member => {
                 self.latest_holders(&request.key).map_err(|error| {
                     let text = format!("{error}; this member of the group may be behind");
                     StoreError::Unavailable(text)
@@ -235,7 +240,7 @@ impl MysqlStore {
             }
             found => found,
         };
-        let found = found.map_err(sql::after_grant)?;
+        let found = found.map_err(sql::error_after_grant)?;
         // The row decides, and not the count of affected rows. If a proxy has sent the packet twice, the
         // second insert meets this attempt's own lease. Calling that busy would leave the key held by nobody.
         let Some(own) = found.iter().find(|row| row.grant.owner == request.owner) else {
@@ -245,7 +250,7 @@ impl MysqlStore {
 
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
-        if self.client.lacks.group == Group::Member {
+        if self.client.lacks.group == GroupMembership::Member {
             // The member may have been lagging when the attempt read the key's rows.
             self.state.decision.forget_rows();
         }
@@ -256,7 +261,7 @@ impl MysqlStore {
             .filter(|row| row.slots != request.terms.slots && row.state == State::Expired)
             .map(|row| locks::await_fence(&row.grant))
             .collect();
-        let answer = Acquired::granted(grant, request, found);
+        let answer = Acquired::from_grant(grant, request, found);
         if let Acquired::Granted(grant) = &answer
             && !waits.is_empty()
         {
@@ -272,23 +277,23 @@ impl MysqlStore {
         };
 
         // By primary key, because a search by owner would wait for the fence too.
-        let deletion = SQL.delete_locks(&SQL.of_grant(grant));
-        self.client.ask(deletion).map_err(sql::after_grant)?;
+        let deletion = SQL.delete_locks(&SQL.matches_grant(grant));
+        self.client.ask(deletion).map_err(sql::error_after_grant)?;
         Err(error)
     }
 
     /// Reads a key's rows once the server has applied all earlier commits of its cluster.
     fn latest_holders(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        let query = ReconnectingClient::select_locks(&SQL.of_keys([key]));
+        let query = ReconnectingClient::select_locks(&SQL.matches_keys([key]));
         let rows = self
             .client
-            .needing(GroupNeed::Latest, |client| client.ask(query))?;
-        holders(&rows)
+            .with_group_need(GroupNeed::Latest, |client| client.ask(query))?;
+        read_holders(&rows)
     }
 }
 
 /// Turns a grant into one that must not start a job. Other answers stay as they are.
-fn contest_grant(answer: Acquired) -> Acquired {
+fn mark_contested(answer: Acquired) -> Acquired {
     match answer {
         Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
         other => other,

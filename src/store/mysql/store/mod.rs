@@ -10,7 +10,7 @@ use super::database::Database;
 use super::group::GroupNeed;
 use super::queue::{MysqlQueue, pass_queue_lock};
 use super::row_lock::{self, RowLock};
-use super::schema::{self, Missing, NO_COLUMN};
+use super::schema::{self, MissingColumns, NO_COLUMN};
 use super::sql::{BEGIN, COMMIT, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
@@ -22,19 +22,19 @@ use crate::store::phrases::RUN_INIT;
 use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_in_queue};
 use crate::store::sql::{
     self, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, StatementResult,
-    Tables, holders, read_row,
+    Tables, read_holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
-    Released, Renewed, Revive, SWEEP, StoreError, Swept, Waited,
+    Released, Renewed, Revive, SWEEP_BATCH_SIZE, StoreError, Swept, Waited,
 };
 use crate::system::clock::Tick;
 
 #[derive(Debug)]
 pub(super) struct MysqlStore {
     client: ReconnectingClient,
-    checked: Checked,
-    missing: Missing,
+    checked: CheckedTables,
+    missing: MissingColumns,
     history: HistoryMode,
     state: SqlState,
     queue: MysqlQueue,
@@ -44,7 +44,7 @@ pub(super) struct MysqlStore {
 
 /// Which tables have been checked.
 #[derive(Debug, PartialEq, Eq)]
-enum Checked {
+enum CheckedTables {
     Nothing,
     /// Only the lock table, which the first attempt to acquire checks.
     Locks,
@@ -67,8 +67,8 @@ impl MysqlStore {
         Self {
             row_lock: locks_row.then(|| RowLock::new(database.clone(), limits)),
             client: ReconnectingClient::new(database, limits),
-            checked: Checked::Nothing,
-            missing: Missing::default(),
+            checked: CheckedTables::Nothing,
+            missing: MissingColumns::default(),
             history: if limits.history {
                 HistoryMode::On
             } else {
@@ -82,11 +82,11 @@ impl MysqlStore {
     /// Checks the tables after an error, if that has not been done. Returns whether
     /// they lack columns, so that a retry without these makes sense.
     fn look_for_missing_columns(&mut self) -> bool {
-        if self.checked != Checked::All
-            && let Ok(missing) = schema::inspect(&mut self.client)
+        if self.checked != CheckedTables::All
+            && let Ok(missing) = schema::inspect_tables(&mut self.client)
         {
-            self.client.advise(missing.advice());
-            self.checked = Checked::All;
+            self.client.add_advice(missing.advice());
+            self.checked = CheckedTables::All;
             self.missing = missing;
             return !self.missing.is_empty();
         }
@@ -96,13 +96,15 @@ impl MysqlStore {
     fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([&grant.key])));
+        let rows = packet.push(ReconnectingClient::select_locks(
+            &SQL.matches_keys([&grant.key]),
+        ));
         // The cleanup comes last, because it matters less and the release would do it too. A writer
         // that renews its intent is still waiting.
         let leaves_queue = grant.slot != INTENT_SLOT;
         let mut cleaned_up = rows;
         if leaves_queue {
-            for statement in self.queue.removal(self.client.lacks) {
+            for statement in self.queue.own_removal_statements(self.client.lacks) {
                 cleaned_up = packet.push(statement);
             }
         }
@@ -112,7 +114,7 @@ impl MysqlStore {
 
         let exchange = self
             .client
-            .needing(GroupNeed::Online, |client| client.exchange(&packet));
+            .with_group_need(GroupNeed::Online, |client| client.exchange(&packet));
         if exchange.get(cleaned_up).is_some() {
             if leaves_queue {
                 self.queue.note_left();
@@ -121,9 +123,9 @@ impl MysqlStore {
         }
 
         let extended = exchange.answer(renewal)?.affected > 0;
-        match exchange.answer(rows).and_then(holders) {
+        match exchange.answer(rows).and_then(read_holders) {
             Err(_) if extended => Ok(Renewed::Extended),
-            rows => sql::renewed(grant, revive, extended, rows?, &self.client),
+            rows => sql::judge_renewal(grant, revive, extended, rows?, &self.client),
         }
     }
 
@@ -152,13 +154,13 @@ impl MysqlStore {
 impl Locks for MysqlStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.client.wants_lease = true;
-        self.queue.ask_for(request);
+        self.queue.note_request(request);
         let Some(row_lock) = &mut self.row_lock else {
             return self.acquire_lease(request);
         };
         if !row_lock.take(&request.key, request.slot, request.ttl)? {
             let rows = self.holders(Some(&request.key))?;
-            return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
+            return Ok(Acquired::Busy(sql::show_as_held(rows, request.slot)));
         }
 
         let answer = self.acquire_beside_row_lock(request);
@@ -173,13 +175,13 @@ impl Locks for MysqlStore {
         self.client.wants_lease = true;
         let answer = self.renew_lease(grant, ttl, revive);
         if let (Ok(Renewed::Extended), Some(row_lock)) = (&answer, &mut self.row_lock) {
-            row_lock.keep(grant, ttl);
+            row_lock.keep_alive(grant, ttl);
         }
         answer
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        self.release_after(None, grant, end, entry)
+        self.release_with_last_records(None, grant, end, entry)
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
@@ -191,12 +193,12 @@ impl Locks for MysqlStore {
             return Ok(());
         }
 
-        let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
+        let mut packet = vec![SQL.delete_locks(&SQL.matches_owners(key, owners))];
         let passes_queue_lock = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
         if passes_queue_lock {
             packet.push(pass_queue_lock(key, self.client.lacks));
         }
-        packet.extend(self.queue.leave(owners, self.client.lacks));
+        packet.extend(self.queue.leave_statements(owners, self.client.lacks));
 
         self.client.exchange_all(&packet)?;
         self.queue.note_left();
@@ -207,32 +209,32 @@ impl Locks for MysqlStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let query = ReconnectingClient::select_locks(&SQL.of_keys(key));
-        holders(&self.client.ask(query)?)
+        let query = ReconnectingClient::select_locks(&SQL.matches_keys(key));
+        read_holders(&self.client.ask(query)?)
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
         self.client.dialer.peek_deadline = Some(deadline);
         let answer = self
             .client
-            .ask(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+            .ask(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
         self.client.dialer.peek_deadline = None;
-        holders(&answer.ok()?).ok()
+        read_holders(&answer.ok()?).ok()
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.client.page(after, limit)
     }
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        let statement = locks::block(key, length, claimant);
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        let statement = locks::block(key, duration, claimant);
         self.client
-            .needing(GroupNeed::Online, |client| client.ask(statement))?;
+            .with_group_need(GroupNeed::Online, |client| client.ask(statement))?;
         Ok(())
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let delete_any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
+        let delete_any = SQL.delete_locks(&SQL.matches_slot(key, BLOCK_SLOT));
         let delete_in_force = format!("{delete_any} AND expire_at>{NOW}");
         let answers = self.client.exchange_all(&[delete_in_force, delete_any])?;
         Ok(answers[0].affected > 0)
@@ -272,7 +274,7 @@ impl Admin for MysqlStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
         let query = format!(
-            "{} LIMIT {SWEEP}",
+            "{} LIMIT {SWEEP_BATCH_SIZE}",
             ReconnectingClient::select_locks(&is_over)
         );
         let found = self.client.select(&[query], read_row)?;
@@ -282,7 +284,7 @@ impl Admin for MysqlStore {
         let mut statements = SQL.sweep(keep).to_vec();
         for (row, _) in &found {
             // By primary key, because a search would lock the rows of others.
-            let which = format!("{} AND {is_over}", SQL.of_grant(&row.grant));
+            let which = format!("{} AND {is_over}", SQL.matches_grant(&row.grant));
             statements.push(SQL.delete_locks(&which));
         }
         let counts = self.transact(statements)?;
@@ -293,7 +295,7 @@ impl Admin for MysqlStore {
             .zip(lock_counts)
             .filter(|(_, count)| **count > 0)
             .map(|(row, _)| row);
-        let swept = Swept::of(other_counts, lock_counts.len(), deleted);
+        let swept = Swept::from_counts(other_counts, lock_counts.len(), deleted);
 
         if self.history != HistoryMode::Off && !swept.expired.is_empty() {
             let mut insertions = Vec::new();
@@ -317,7 +319,9 @@ impl Admin for MysqlStore {
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let mut findings = examine::examine(&mut self.client)?;
         if self.row_lock.is_some() {
-            findings.extend(row_lock::finding(&examine::values(&mut self.client)?));
+            findings.extend(row_lock::fitness_finding(&examine::read_values(
+                &mut self.client,
+            )?));
         }
         Ok(findings)
     }
@@ -327,7 +331,7 @@ impl Admin for MysqlStore {
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        let values = examine::values(&mut self.client)?;
+        let values = examine::read_values(&mut self.client)?;
         Ok(Some(doctor::cluster_id(&values)))
     }
 
@@ -354,13 +358,13 @@ impl Link for MysqlStore {
     fn prepare(&mut self) {
         // With `lock=row`, the row lock connects first, and would repeat a login that failed here.
         if self.row_lock.is_none() {
-            self.client.prepare();
+            self.client.connect_early();
         }
     }
 
     fn rest(&mut self) {
         self.record_predecessor();
-        self.client.rest();
+        self.client.disconnect_if_crowded();
     }
 
     fn forget_refusals(&mut self) {
@@ -391,7 +395,7 @@ impl SqlStore for MysqlStore {
         &mut self.state
     }
 
-    fn for_state<T>(
+    fn with_state_client<T>(
         &mut self,
         is_deciding: bool,
         calls: impl FnOnce(&mut ReconnectingClient) -> T,
@@ -403,7 +407,7 @@ impl SqlStore for MysqlStore {
         } else {
             GroupNeed::Nothing
         };
-        self.client.needing(need, calls)
+        self.client.with_group_need(need, calls)
     }
 
     fn writes_history(&self) -> bool {
@@ -411,11 +415,11 @@ impl SqlStore for MysqlStore {
     }
 
     fn insert_entry(&self, entry: &Entry) -> String {
-        history::record(entry, None, &self.missing)
+        history::insert_entry(entry, None, &self.missing)
     }
 
     fn select_keys(after: Option<&Key>, limit: u32) -> String {
-        history::keys(after, limit)
+        history::select_keys(after, limit)
     }
 
     fn mark_for_trimming() -> String {
@@ -430,7 +434,7 @@ impl SqlStore for MysqlStore {
         schema::has_column(probed, name)
     }
 
-    fn release_after(
+    fn release_with_last_records(
         &mut self,
         last: Option<&LastRecords<'_>>,
         grant: &Grant,
@@ -445,7 +449,7 @@ impl SqlStore for MysqlStore {
         let update = packet.push(update);
         let exchange = self.client.exchange(&packet);
 
-        if exchange.failed_at(update) == Some(NO_COLUMN) {
+        if exchange.error_code_at(update) == Some(NO_COLUMN) {
             let why =
                 format!("the tables lack dblock_history.output: {RUN_INIT} as an administrator");
             return Err(StoreError::Schema(why));

@@ -18,7 +18,7 @@ const SHORT_LOCK_TIMEOUT: &str =
     "SET SESSION innodb_lock_wait_timeout=1 /*M!100300 -1 */, lock_wait_timeout=1 /*M!100300 -1 */";
 
 /// The statements of a release, and the handles of those whose results matter.
-struct Release {
+struct PreparedRelease {
     packet: Packet,
     /// Whether the run's last records go first. Lock waits are then short, and the lease ends only
     /// if the records have been written.
@@ -29,7 +29,7 @@ struct Release {
     entries_to_trim: Vec<Handle>,
 }
 
-impl Release {
+impl PreparedRelease {
     /// Reads the history entries that are old enough to trim. A query that has failed is skipped.
     fn old_entries(&self, exchange: &Exchange) -> Vec<Entry> {
         let mut old = Vec::new();
@@ -68,7 +68,7 @@ impl MysqlStore {
             return Ok(Released::NotHeld);
         }
         if !released && let End::Finished { succeeded } = end {
-            released = self.client.execute(&SQL.close(grant, succeeded))? > 0;
+            released = self.client.execute(&SQL.close_lease(grant, succeeded))? > 0;
         }
 
         if let Some(entry) = entry {
@@ -95,12 +95,12 @@ impl MysqlStore {
         grant: &Grant,
         end: End,
         entry: Option<&Entry>,
-    ) -> Result<(Release, Exchange)> {
+    ) -> Result<(PreparedRelease, Exchange)> {
         loop {
             let release = self.prepare_release(last, grant, end, entry);
             let exchange = self
                 .client
-                .needing(GroupNeed::Online, |client| client.exchange(&release.packet));
+                .with_group_need(GroupNeed::Online, |client| client.exchange(&release.packet));
 
             let Err(error) = exchange.answer(release.commit.unwrap_or(release.ending)) else {
                 return Ok((release, exchange));
@@ -117,12 +117,12 @@ impl MysqlStore {
         grant: &Grant,
         end: End,
         entry: Option<&Entry>,
-    ) -> Release {
+    ) -> PreparedRelease {
         let mut entries = Vec::new();
         if self.history == HistoryMode::On {
             if let Some(entry) = entry {
                 let context = last.and_then(|last| last.context);
-                entries.push(history::record(entry, context, &self.missing));
+                entries.push(history::insert_entry(entry, context, &self.missing));
             }
             if let Some(predecessor) = &self.state.predecessor {
                 entries.push(self.insert_entry(predecessor));
@@ -157,17 +157,17 @@ impl MysqlStore {
         }
         // A client that returns a lease that it must not use continues to wait.
         if end != End::Dropped {
-            packet.extend(self.queue.removal(self.client.lacks));
+            packet.extend(self.queue.own_removal_statements(self.client.lacks));
         }
 
         let mut entries_to_trim = Vec::new();
         if has_entries && let Some(keep) = sql::age_to_trim(self.state.retention) {
-            for query in SQL.oldest(&grant.key, keep) {
+            for query in SQL.select_oldest(&grant.key, keep) {
                 entries_to_trim.push(packet.push(query));
             }
         }
 
-        Release {
+        PreparedRelease {
             packet,
             has_records,
             insertions,
@@ -179,7 +179,12 @@ impl MysqlStore {
 
     /// Cleans up after a release that has failed, and returns whether to retry at once. A history
     /// that fails is left out, because it must not keep the lock held.
-    fn recover(&mut self, release: &Release, exchange: &Exchange, error: &StoreError) -> bool {
+    fn recover(
+        &mut self,
+        release: &PreparedRelease,
+        exchange: &Exchange,
+        error: &StoreError,
+    ) -> bool {
         if release.commit.is_some() {
             // Do not leave a transaction open.
             self.client.disconnect();

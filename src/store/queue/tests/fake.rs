@@ -5,7 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use super::super::*;
-use crate::lock::{Claimant, Grant, INTENT_SLOT, Key, Kind, SHARED, SHARED_SLOTS, Token};
+use crate::lock::{
+    Claimant, Grant, INTENT_SLOT, Key, Kind, SHARED_SLOT_COUNT, SHARED_SLOTS, Token,
+};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 pub(super) const TICK: Duration = Duration::from_millis(10);
@@ -127,7 +129,7 @@ impl FakeKey {
     pub(super) fn arrive_as(&mut self, id: Owner, demand: Demand) {
         let mut queue = Queue::default();
         queue.terms.slots = match demand {
-            Demand::Shared => SHARED,
+            Demand::Shared => SHARED_SLOT_COUNT,
             Demand::AnySlot | Demand::Slot(_) => self.slots,
         };
 
@@ -207,11 +209,11 @@ impl FakeKey {
             ahead: ahead.map(|waiter| waiter.entry.clone()).collect(),
             needs_renewal: false,
             pace: match self.pace {
-                Pace::Back if index < FRONT => Pace::Front,
+                Pace::Back if index < FRONT_WAITERS => Pace::Front,
                 pace => pace,
             },
             wake: if is_far {
-                Wake::Polls(poll_by_place(index as u64))
+                Wake::Polls(poll_interval_for_place(index as u64))
             } else {
                 Wake::BY_SERVER
             },
@@ -231,7 +233,7 @@ impl FakeKey {
             let waiter = &mut self.waiters[index];
             let step = waiter
                 .queue
-                .looked(view, waiter.demand, plan, begun, self.now);
+                .note_look(view, waiter.demand, plan, begun, self.now);
             if let QueueStep::Looked {
                 may_try: true,
                 reserved,
@@ -243,8 +245,11 @@ impl FakeKey {
         }
 
         let waiter = &mut self.waiters[index];
-        match waiter.queue.plan(waiter.demand, Duration::MAX, self.now) {
-            Next::Look(plan) => {
+        match waiter
+            .queue
+            .next_action(waiter.demand, Duration::MAX, self.now)
+        {
+            NextAction::Look(plan) => {
                 if plan.renews {
                     waiter.entry.version += 1;
                     waiter.renewed_at = self.now;
@@ -252,7 +257,7 @@ impl FakeKey {
                 waiter.look = Some((plan, self.now));
                 waiter.wakes_at = self.now + plan.sleep;
             }
-            Next::Pause(length) => {
+            NextAction::Pause(length) => {
                 waiter.wakes_at = self.now + length.mul_f64(0.75 + self.random.f64() / 2.0);
             }
         }
@@ -266,7 +271,7 @@ impl FakeKey {
 
         let mut slot = None;
         if demand == Demand::Shared {
-            self.run(index, held(SHARED_SLOTS.start, SHARED));
+            self.run(index, held(SHARED_SLOTS.start, SHARED_SLOT_COUNT));
         } else if rows.iter().any(Holder::is_shared) {
             let intent = held(INTENT_SLOT, self.slots);
             self.leases.push((intent, Tick::from_boot(NEVER)));

@@ -10,7 +10,7 @@ use std::time::Duration;
 use self::fake::{FakeKey, SECOND, TICK, held};
 use super::*;
 use crate::lock::Demand::{AnySlot, Shared, Slot};
-use crate::lock::{INTENT_SLOT, SHARED};
+use crate::lock::{INTENT_SLOT, SHARED_SLOT_COUNT};
 use crate::store::WAITER_FORGOTTEN;
 
 #[test]
@@ -84,7 +84,7 @@ fn after_an_outage_the_waiters_ahead_get_time_to_reconnect() {
         let mut key = FakeKey::with_all_held(1, Pace::ByPlace, 0);
         key.line_up(&[AnySlot; 2]);
         key.release(0);
-        key.waiters[1].queue.failed();
+        key.waiters[1].queue.note_failure();
 
         for is_away in [true, false] {
             key.waiters[0].is_stopped = is_away;
@@ -303,7 +303,7 @@ fn what_a_key_has_room_for() {
         state,
         ..held(0, 2)
     };
-    let reading = || held(60_000, SHARED);
+    let reading = || held(60_000, SHARED_SLOT_COUNT);
 
     for (rows, slots, readers) in [
         (vec![], vec![0, 1], 1000),
@@ -314,7 +314,7 @@ fn what_a_key_has_room_for() {
         (vec![reading()], vec![0, 1], 999),
         (vec![reading(), held(INTENT_SLOT, 2)], vec![], 0),
     ] {
-        let vacancy = Vacancy::of(&rows, 2);
+        let vacancy = Vacancy::from_rows(&rows, 2);
         assert_eq!(Vec::from_iter(vacancy.slots), slots, "{rows:?}");
         assert_eq!(vacancy.readers, readers, "{rows:?}");
     }
@@ -350,8 +350,8 @@ fn a_waiter_outwaits_the_sleep_and_the_renewals_of_each_rival() {
 
             for place in 0..150 {
                 let view = key.view(place);
-                let asleep = timers::between_looks(&view, rival);
-                let deferring = asleep.min(timers::while_deferring(&view));
+                let asleep = timers::look_interval(&view, rival);
+                let deferring = asleep.min(timers::deferring_interval(&view));
                 let (first_sign, next_sign) = match view.wake {
                     Wake::ByServer { .. } => (asleep, deferring),
                     // Where all are alike, a waiter without a connection may be overtaken.
@@ -378,7 +378,7 @@ fn behind_another_demand_a_connected_waiter_sleeps_at_most_four_seconds() {
             key.arrive(Slot(0));
         }
         for demand in [AnySlot, Slot(1), Shared] {
-            assert!(timers::between_looks(&key.view(400), demand) <= 4 * SECOND);
+            assert!(timers::look_interval(&key.view(400), demand) <= 4 * SECOND);
         }
     }
 }
@@ -391,9 +391,9 @@ fn sleeps_that_end_at_once_do_not_become_a_busy_loop() {
 
     let mut now = key.now;
     for _ in 0..100 {
-        match queue.plan(demand, Duration::MAX, now) {
-            Next::Look(plan) => drop(queue.looked(key.view(0), demand, plan, now, now)),
-            Next::Pause(length) => now = now + length,
+        match queue.next_action(demand, Duration::MAX, now) {
+            NextAction::Look(plan) => drop(queue.note_look(key.view(0), demand, plan, now, now)),
+            NextAction::Pause(length) => now = now + length,
         }
     }
     assert!(now - key.now > 10 * SECOND, "{now:?}");

@@ -6,7 +6,7 @@ use super::super::timers::Patience;
 use super::super::*;
 use super::fake::{SECOND, held};
 use crate::lock::Demand::{AnySlot, Shared, Slot};
-use crate::lock::{SHARED, SHARED_SLOTS};
+use crate::lock::{SHARED_SLOT_COUNT, SHARED_SLOTS};
 
 const SLOTS: u16 = 3;
 
@@ -45,7 +45,10 @@ impl Decider {
             for_next_sign: 5 * SECOND,
         };
         let ahead = Vec::from_iter(ahead.iter().copied().cloned());
-        let (vacancy, now) = (Vacancy::of(rows, SLOTS), Tick::from_boot(now * SECOND));
+        let (vacancy, now) = (
+            Vacancy::from_rows(rows, SLOTS),
+            Tick::from_boot(now * SECOND),
+        );
         match self.0.decide(self.1, &ahead, vacancy, patience, now) {
             Verdict::Defer(time_left) => Some(time_left.as_secs()),
             Verdict::Try { .. } => None,
@@ -136,7 +139,7 @@ fn a_renewal_without_a_demand_counts_only_in_time() {
 
 #[test]
 fn a_waiter_for_any_slot_leaves_every_slot_that_is_asked_for_by_number() {
-    let vacancy = Vacancy::of(&[], SLOTS);
+    let vacancy = Vacancy::from_rows(&[], SLOTS);
     assert!(vacancy.has_room_behind(&[Slot(0), Slot(1)], AnySlot));
     assert!(!vacancy.has_room_behind(&[Slot(0), Slot(1), Slot(2)], AnySlot));
 
@@ -147,8 +150,12 @@ fn a_waiter_for_any_slot_leaves_every_slot_that_is_asked_for_by_number() {
 
 #[test]
 fn the_last_place_for_a_reader_goes_to_the_one_ahead() {
-    let readers = Vec::from_iter(SHARED_SLOTS.skip(1).map(|slot| held(slot, SHARED)));
-    let vacancy = Vacancy::of(&readers, 1);
+    let readers = Vec::from_iter(
+        SHARED_SLOTS
+            .skip(1)
+            .map(|slot| held(slot, SHARED_SLOT_COUNT)),
+    );
+    let vacancy = Vacancy::from_rows(&readers, 1);
     assert!(vacancy.has_room_behind(&[], Shared));
     assert!(!vacancy.has_room_behind(&[Shared], Shared));
 }
@@ -160,7 +167,7 @@ fn writers_pass_a_reader_while_one_of_them_is_older_than_it() {
         ..held(slot, SLOTS)
     };
     for (oldest, is_draining) in [(11, false), (9, true)] {
-        let vacancy = Vacancy::of(&[held_for(0, 1), held_for(1, oldest)], SLOTS);
+        let vacancy = Vacancy::from_rows(&[held_for(0, 1), held_for(1, oldest)], SLOTS);
         assert_eq!(vacancy.is_draining_for(&wanting(Shared)), is_draining);
     }
 }

@@ -331,8 +331,8 @@ fn how_long_a_waiter_sleeps_and_defers() {
             ..behind(ahead)
         };
         let found = [
-            timers::between_looks(&view, demand),
-            timers::while_deferring(&view),
+            timers::look_interval(&view, demand),
+            timers::deferring_interval(&view),
         ];
         assert_eq!(found, [asleep, deferring].map(millis), "{pace:?} {ahead}");
     }
@@ -340,15 +340,15 @@ fn how_long_a_waiter_sleeps_and_defers() {
 
 #[test]
 fn how_long_a_waiter_without_a_connection_pauses_and_waits_for_others() {
-    let pauses = [1, 10, 100].map(poll_by_place);
+    let pauses = [1, 10, 100].map(poll_interval_for_place);
     assert_eq!(pauses, [1, 5, 20].map(Duration::from_secs));
 
     let view = QueueView {
         is_far: true,
         ..polling(behind(400))
     };
-    assert_eq!(timers::between_looks(&view, AnySlot), MINUTE);
-    assert_eq!(timers::between_polls(&view, Some(SECOND)), 5 * SECOND);
+    assert_eq!(timers::look_interval(&view, AnySlot), MINUTE);
+    assert_eq!(timers::poll_interval(&view, Some(SECOND)), 5 * SECOND);
     for (demand, for_first_sign) in [(AnySlot, 5250), (Slot(0), 18_750)] {
         let patience = timers::patience(&view, demand);
         assert_eq!(patience.for_first_sign, millis(for_first_sign));

@@ -56,7 +56,7 @@ fn settings(files: &ClientFiles, parameters: &str) -> Result<Tls, String> {
 
 fn connect(files: &ClientFiles, parameters: &str, server: &TlsServer) -> Result<(), String> {
     let tls = settings(files, parameters)?;
-    shake_hands(tls.client(HOST, false), server)
+    shake_hands(tls.client_connection(HOST, false), server)
 }
 
 /// Returns the message for the user if the handshake fails.

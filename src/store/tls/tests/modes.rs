@@ -95,7 +95,7 @@ fn only_a_current_self_signed_certificate_is_left_for_the_login_to_verify() {
         ),
     ] {
         assert_outcome(
-            shake_hands(tls.client(HOST, true), &server),
+            shake_hands(tls.client_connection(HOST, true), &server),
             expected,
             "on trial",
         );
@@ -180,7 +180,7 @@ fn tls_1_2_is_refused_if_the_settings_ask_for_1_3() {
             let fields = ClientFiles::empty().fields("postgres", &format!("{name}={version}"));
             let tls = super::Tls::new(&fields).expect("settings");
             assert_outcome(
-                shake_hands(tls.client(HOST, false), &server),
+                shake_hands(tls.client_connection(HOST, false), &server),
                 expected,
                 name,
             );

@@ -15,7 +15,10 @@ const NOT_PERMITTED: Expected = Err("may only issue certificates for other names
 
 fn verify_for(host: &str, server: &Subject, root: &Subject) -> Result<(), String> {
     let tls = settings(&ClientFiles::trusting(root), WITH_CA)?;
-    shake_hands(tls.client(host, false), &server.certified_by(root))
+    shake_hands(
+        tls.client_connection(host, false),
+        &server.certified_by(root),
+    )
 }
 
 fn permitting(domain: &str) -> Option<NameConstraints> {

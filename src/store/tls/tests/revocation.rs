@@ -355,11 +355,19 @@ fn a_revocation_in_any_of_the_files_applies_from_the_next_connection_on() {
         let files = ClientFiles::trusting(&root);
         files.write("crl.pem", &List::EMPTY.signed_by(&root));
         let tls = settings(&files, &parameters).expect("settings");
-        assert_outcome(shake_hands(tls.client(HOST, false), &server), Ok(()), name);
+        assert_outcome(
+            shake_hands(tls.client_connection(HOST, false), &server),
+            Ok(()),
+            name,
+        );
 
         let before = std::fs::read_to_string(files.path(name)).unwrap_or_default();
         files.write(name, &(before + &List::revoking(&subject).signed_by(&root)));
-        assert_outcome(shake_hands(tls.client(HOST, false), &server), REVOKED, name);
+        assert_outcome(
+            shake_hands(tls.client_connection(HOST, false), &server),
+            REVOKED,
+            name,
+        );
     }
 }
 

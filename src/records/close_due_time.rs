@@ -44,7 +44,7 @@ fn stored_period(rows: &Rows, entry: &Entry) -> Option<Duration> {
 }
 
 /// The due time that a person resolves, and why.
-pub(crate) struct Resolved<'a> {
+pub(crate) struct ResolveRequest<'a> {
     pub by: &'a str,
     pub reason: &'a str,
     pub due: Stamp,
@@ -59,7 +59,7 @@ impl JobRecords {
     /// Writes a resolution. The journal gets a new revision, so a check-in that overlaps has to be repeated.
     pub(crate) fn resolve(
         mut self,
-        resolved: &Resolved<'_>,
+        resolved: &ResolveRequest<'_>,
         row: ScheduleRow,
         rows: &mut Rows,
         now: Now,
@@ -75,7 +75,7 @@ impl JobRecords {
         };
         resolution.write(rows, now);
 
-        let mut row = row.resolved(now);
+        let mut row = row.into_resolved(now);
         if resolved.is_interval {
             row.set_period(self.interval_for_earlier_versions(resolved.since, now.store_time()));
         }
