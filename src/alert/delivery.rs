@@ -210,7 +210,7 @@ impl Round {
         io: &mut impl Effects,
     ) -> Result<(), Error> {
         let key = &self.recipient;
-        for slots in Vec::from_iter(slots).chunks(PAGES_PER_CALL) {
+        for slots in slots.into_iter().collect::<Vec<_>>().chunks(PAGES_PER_CALL) {
             io.amend_slots(key, slots, &|rows, now| ledger.write(key, slots, rows, now))?;
         }
         Ok(())

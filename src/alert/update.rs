@@ -23,8 +23,12 @@ pub(super) fn updates_for(
     memory: &HostMemory,
     now: StoreTime,
 ) -> Vec<KeyUpdate> {
-    let forgotten = Vec::from_iter(memory.incidents.forgotten_keys());
-    let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
+    let forgotten: Vec<_> = memory.incidents.forgotten_keys().collect();
+    let mut keys: BTreeSet<_> = overview
+        .schedules
+        .iter()
+        .map(|state| state.job.key())
+        .collect();
     keys.extend(overview.services.keys());
     keys.extend(overview.diagnoses.keys());
     keys.extend(known.keys());

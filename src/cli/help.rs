@@ -258,7 +258,7 @@ fn option_summary(option: &Arg) -> String {
 
     let values = option.get_possible_values();
     if !values.is_empty() {
-        let names = Vec::from_iter(values.iter().map(|value| value.get_name()));
+        let names: Vec<_> = values.iter().map(|value| value.get_name()).collect();
         text += &format!(" [{}]", names.join(", "));
     }
     if let [default] = option.get_default_values() {

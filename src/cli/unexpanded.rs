@@ -39,7 +39,7 @@ impl<'a> UnexpandedLine<'a> {
     }
 
     pub(crate) fn stray_word(&self) -> Option<StrayWord> {
-        let job = Vec::from_iter(self.job_words().iter().map(OsString::from));
+        let job: Vec<_> = self.job_words().iter().map(OsString::from).collect();
         StrayWord::find(&self.words, &job, run::definition)
     }
 

@@ -250,7 +250,7 @@ struct WaitingCommand<'a, 'start> {
     was_failing: bool,
     has_wait_option: bool,
     is_scheduled: bool,
-    /// See [`Wanted::outwaits_outage`].
+    /// See [`AcquireParams::outwaits_outage`].
     outwaits_outage: bool,
     /// Whether a line about the wait was printed without `--verbose`.
     has_announced_wait: bool,

@@ -230,8 +230,10 @@ fn check_section_entry(entry: &FileEntry) -> Result<(), String> {
 /// A setting that is appended to the file lands in its last section. It must not be taken for a
 /// misspelt option: `timeout` in place of `connect-timeout` would kill jobs.
 fn unknown_in_section_message(name: &str) -> String {
-    let in_section = Vec::from_iter(configurable_options(&RUN).map(|(known, _)| known));
-    let all = Vec::from_iter(top_level_names().chain(in_section.iter().copied()));
+    let in_section: Vec<_> = configurable_options(&RUN).map(|(known, _)| known).collect();
+    let all: Vec<_> = top_level_names()
+        .chain(in_section.iter().copied())
+        .collect();
 
     match most_similar_name(name, &all).filter(|nearest| !in_section.contains(nearest)) {
         Some(setting) if setting == name => {

@@ -155,7 +155,7 @@ impl FileEntry {
             Some((_, ValueType::Text)) => format!("{name} must be a string in quotes"),
             Some((_, ValueType::Flag)) => format!("{name} must be true or false"),
             None => {
-                let known = Vec::from_iter(top_level_names().chain(["run", "key"]));
+                let known: Vec<_> = top_level_names().chain(["run", "key"]).collect();
                 unknown_name_message(name, &known)
             }
         };

@@ -124,7 +124,7 @@ impl Diagnosis {
     /// Returns the step and its effect, for a one-line message. The effect is in parentheses, so a
     /// shell reports a syntax error if the user pastes it along with the command.
     pub(crate) fn advice(&self) -> String {
-        let mut remarks = Vec::from_iter(self.effect.clone());
+        let mut remarks: Vec<_> = self.effect.iter().cloned().collect();
         remarks.extend(self.follow_ups.iter().filter_map(FollowUp::remark));
 
         let aside = remarks.join("; ");

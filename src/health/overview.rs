@@ -151,7 +151,7 @@ impl Overview {
 
     /// Replaces all that is known about some keys by a `newer` overview of those keys.
     pub(crate) fn replace_keys(&mut self, keys: &[Key], mut newer: Self) {
-        let replaced = HashSet::<_>::from_iter(keys);
+        let replaced: HashSet<_> = keys.iter().collect();
         self.rows.retain(|row| !replaced.contains(&row.grant.key));
         self.rows.append(&mut newer.rows);
         self.schedules

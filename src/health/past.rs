@@ -157,7 +157,7 @@ impl Past {
         last.into_iter().chain(earlier_failures)
     }
 
-    /// Like [`Self::of`], but also uses the recorded context of each run, such as its working directory.
+    /// Like [`Self::from_history`], but also uses the recorded context of each run, such as its working directory.
     pub(crate) fn with_contexts(
         entries: &[Entry],
         successes: &[Entry],
@@ -173,7 +173,7 @@ impl Past {
             .next()
             .filter(|entry| entry.resolution_reason().is_some());
 
-        let failed = Vec::from_iter(runs.take_while(|entry| entry.is_failure()));
+        let failed: Vec<_> = runs.take_while(|entry| entry.is_failure()).collect();
         let interruptions = failed
             .iter()
             .filter(|run| run.ending.is_interruption() || was_stopped(run, contexts))
@@ -237,7 +237,7 @@ fn last_loss(entries: &[Entry]) -> Option<(StoreTime, StoreTime)> {
 }
 
 fn median_duration<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration> {
-    let mut lengths = Vec::from_iter(runs.map(|run| run.held));
+    let mut lengths: Vec<_> = runs.map(|run| run.held).collect();
     if lengths.len() < SUCCESSES_MIN {
         return None;
     }

@@ -150,7 +150,11 @@ pub(crate) fn shown_command(stored: &str) -> String {
     if masked == words {
         return stored.to_owned();
     }
-    Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
+    masked
+        .iter()
+        .map(|word| shell::quote(word))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// Returns the secrets in a word of a command, given its value and how it is written.

@@ -15,7 +15,11 @@ impl Console {
             return;
         }
 
-        let pids = Vec::from_iter(pids.iter().map(ToString::to_string)).join(", ");
+        let pids = pids
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", ");
         match why {
             Survivors::Leftovers => self.warn(&format_args!(
                 "the job has ended, but some of its processes are still running and hold \

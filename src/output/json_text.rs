@@ -9,7 +9,7 @@ pub(crate) fn pretty_json(value: &impl Serialize) -> serde_json::Result<String> 
     serde_json::to_string_pretty(value).map(|text| escape_unprintable(text) + "\n")
 }
 
-/// A JSON array that is written one element at a time, formatted like [`json`].
+/// A JSON array that is written one element at a time, formatted like [`pretty_json`].
 #[derive(Debug, Default)]
 pub(crate) struct JsonArray {
     begun: bool,
@@ -36,7 +36,7 @@ pub(crate) fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
     serde_json::to_string(value).map(|text| escape_unprintable(text) + "\n")
 }
 
-/// Escapes the characters in a JSON text that [`plain`](super::text::plain) would not print. The value
+/// Escapes the characters in a JSON text that [`sanitize`](super::text::sanitize) would not print. The value
 /// stays the same.
 fn escape_unprintable(json: String) -> String {
     if json.chars().all(is_printable) {

@@ -49,12 +49,11 @@ impl Suggester {
             return None;
         }
 
-        let job = Vec::from_iter(
-            shell::split_quoted_words(job)
-                .iter()
-                .map(|word| shell_word(word)),
-        )
-        .join(" ");
+        let job = shell::split_quoted_words(job)
+            .iter()
+            .map(|word| shell_word(word))
+            .collect::<Vec<_>>()
+            .join(" ");
         let directory = shell_word(line.directory);
         let zone = match &details.zone {
             Some(zone) => format!("TZ={} ", shell_word(zone)),
@@ -111,7 +110,7 @@ impl RunLine<'_> {
     }
 }
 
-/// [`Suggester::on_key`] for the store that this command uses.
+/// [`Suggester::command_for_key`] for the store that this command uses.
 pub(crate) fn command_for_key(command: &str, key: &Key) -> String {
     Suggester::current().command_for_key(command, key)
 }

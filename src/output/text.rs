@@ -30,13 +30,13 @@ fn format_two_units(large: u64, unit: &str, small: u64, subunit: &str) -> String
     }
 }
 
-/// Formats a time for a table whose header names the reader's [`zone`]: with the day if
+/// Formats a time for a table whose header names the reader's [`zone_name`]: with the day if
 /// that is not today, and with its own zone if the clocks were changed in between.
 pub(crate) fn format_time(at: impl AnyTime, now: impl AnyTime) -> String {
     format_clock_time(at, now, false)
 }
 
-/// Formats a time like [`moment`], with its zone, for a sentence.
+/// Formats a time like [`format_time`], with its zone, for a sentence.
 pub(crate) fn format_time_with_zone(at: impl AnyTime, now: impl AnyTime) -> String {
     format_clock_time(at, now, true)
 }
@@ -130,7 +130,7 @@ pub(super) fn is_hidden(c: char) -> bool {
     const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
     // The debug form of a string escapes unprintable characters, but no accent that
     // belongs to the letter before it.
-    let after_a_letter = String::from_iter(['a', c]);
+    let after_a_letter = format!("a{c}");
     FILLERS.contains(&c) || after_a_letter.escape_debug().count() > 2
 }
 
@@ -144,7 +144,7 @@ pub(super) fn shell_word(text: &str) -> String {
         b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => char::from(byte).to_string(),
         _ => format!("\\{byte:03o}"),
     });
-    format!("\"$(printf '{}')\"", String::from_iter(bytes))
+    format!("\"$(printf '{}')\"", bytes.collect::<String>())
 }
 
 /// Formats this host's time of day for a log or a report.
@@ -155,7 +155,11 @@ pub(crate) fn now_in_rfc3339() -> String {
 /// Lists the first ten names, and counts the others.
 pub(crate) fn list_first_names(names: &[impl ToString]) -> String {
     const NAMED_MAX: usize = 10;
-    let mut named = Vec::from_iter(names.iter().take(NAMED_MAX).map(ToString::to_string));
+    let mut named: Vec<_> = names
+        .iter()
+        .take(NAMED_MAX)
+        .map(ToString::to_string)
+        .collect();
     if names.len() > NAMED_MAX {
         named.push(format!("and {} more", names.len() - NAMED_MAX));
     }

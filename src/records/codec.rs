@@ -34,7 +34,7 @@ pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 /// which makes a concurrent change of the slot fail.
 pub(super) fn json_row(key: &Key, slot: u16, json: &str, now: Now) -> Row {
     let mut rest = json.chars();
-    let mut next_column = || String::from_iter(rest.by_ref().take(TEXT_MAX_CHARS));
+    let mut next_column = || rest.by_ref().take(TEXT_MAX_CHARS).collect::<String>();
     let claimant = Claimant {
         host: next_column(),
         user: next_column(),

@@ -52,11 +52,13 @@ impl DeclaredJob {
     }
 
     fn zones_checksum(&self) -> Option<u32> {
-        let texts = BTreeSet::from_iter(self.calendars().map(Calendar::to_string));
+        let texts: BTreeSet<_> = self.calendars().map(Calendar::to_string).collect();
         if texts.is_empty() {
             return None;
         }
-        Some(crc32fast::hash(String::from_iter(texts).as_bytes()))
+        Some(crc32fast::hash(
+            texts.into_iter().collect::<String>().as_bytes(),
+        ))
     }
 
     /// Returns the new schedule and the moment from which it applies, or `None` if it is already

@@ -87,7 +87,7 @@ fn without_host(command: &str, host: &str) -> String {
 
 /// Removes each number that passes a test. A number may have separators, as `2027-01-05` has.
 fn without_numbers(text: &str, is_removed: fn(&[char]) -> bool) -> String {
-    let chars = Vec::from_iter(text.chars());
+    let chars: Vec<_> = text.chars().collect();
     // Each number is a group, and so is each other character.
     chars
         .chunk_by(|a, b| is_part_of_number(*a) && is_part_of_number(*b))

@@ -48,7 +48,7 @@ pub(crate) fn resolve(
     };
 
     // A host with the old crontab may be waiting to run the job for one of these.
-    let replaced = Vec::from_iter(job.open_replaced_due_times());
+    let replaced: Vec<_> = job.open_replaced_due_times().collect();
     let mut records = job.records;
     for record in records.due_times_mut() {
         if replaced.contains(&record.stamp) {

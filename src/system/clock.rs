@@ -124,7 +124,10 @@ pub(crate) fn pause(duration: Duration) {
 /// Waits until one of the descriptors is readable or `limit` has passed, and returns
 /// whether one is. A signal during this wait is handled later.
 pub(crate) fn await_readable(fds: &[BorrowedFd<'_>], limit: Duration) -> nix::Result<bool> {
-    let mut fds = Vec::from_iter(fds.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)));
+    let mut fds: Vec<_> = fds
+        .iter()
+        .map(|fd| PollFd::new(*fd, PollFlags::POLLIN))
+        .collect();
     let until = now() + limit;
     loop {
         let left = PollTimeout::try_from(until - now()).unwrap_or(PollTimeout::NONE);

@@ -53,7 +53,7 @@ pub(crate) fn is_stream(path: &Path) -> bool {
             .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
-/// Reads a text file, see [`as_text`].
+/// Reads a text file, see [`normalize_text`].
 pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
     read(path).map(|bytes| normalize_text(&bytes))
 }

@@ -125,7 +125,7 @@ fn entries_to_label<'a, T>(
 /// earlier version.
 fn severity_metric(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
     let troubles = entries_to_label(overview.troubles(), named);
-    let mut keys = BTreeSet::from_iter(troubles.into_iter().map(|(key, _)| key));
+    let mut keys: BTreeSet<_> = troubles.into_iter().map(|(key, _)| key).collect();
     keys.extend(named.iter().map(|named| named.facts.key));
 
     let mut samples = Vec::new();

@@ -117,7 +117,12 @@ fn advice_for(finding: &Finding, host: &str, screen: Option<Screen>) -> String {
     text += &(wrapped(&why, max_width(screen), 8).join("\n") + "\n");
 
     // The remedy is not wrapped, because it may be a command to copy.
-    let remedy = Vec::from_iter(finding.remedy.lines().map(sanitize)).join("\n        ");
+    let remedy = finding
+        .remedy
+        .lines()
+        .map(sanitize)
+        .collect::<Vec<_>>()
+        .join("\n        ");
     text + &format!("  do:   {remedy}\n")
 }
 

@@ -6,7 +6,7 @@ use super::systemd;
 /// Returns another scheduler's form in dblock's, or an error that says what to write instead.
 /// Returns `None` if the text is no such form.
 pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
-    let words = Vec::from_iter(text.split_whitespace());
+    let words: Vec<_> = text.split_whitespace().collect();
     let (first, rest) = words.split_first()?;
     let rest = rest.join(" ");
 

@@ -86,11 +86,11 @@ impl<'a> CalendarEvent<'a> {
 
     /// Returns the five crontab fields, if they can say the same.
     fn crontab_fields(&self) -> Option<String> {
-        let date = Vec::from_iter(self.date.split('-'));
+        let date: Vec<_> = self.date.split('-').collect();
         let (["*", month, day] | [month, day]) = date[..] else {
             return None;
         };
-        let time = Vec::from_iter(self.time.split(':'));
+        let time: Vec<_> = self.time.split(':').collect();
         let ([hour, minute, "0" | "00"] | [hour, minute]) = time[..] else {
             return None;
         };
@@ -119,7 +119,7 @@ fn number_field(text: &str, highest: u8) -> String {
         Some((from, step)) if from.parse::<u8>().is_ok() => format!("{from}-{highest}/{step}"),
         _ => part.replace("..", "-"),
     });
-    Vec::from_iter(parts).join(",")
+    parts.collect::<Vec<_>>().join(",")
 }
 
 /// Reads `Mon..Fri` or `Sat,Sunday`, and returns a field of numbers.

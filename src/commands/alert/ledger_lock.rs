@@ -18,7 +18,7 @@ const TTL: Duration = Duration::from_secs(12);
 /// The lock on a recipient's ledger, released on drop. Losing the lock stops nothing: the only risk
 /// is a duplicate message.
 ///
-/// The lease is renewed only through [`Self::keep`], so it expires if the host hangs. This also
+/// The lease is renewed only through [`Self::renew_if_due`], so it expires if the host hangs. This also
 /// avoids a renewal thread, which a host in trouble may be unable to start.
 pub(super) struct LedgerLock {
     store: Box<dyn Store>,

@@ -171,7 +171,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     put_off::report_delayed_runs(&mut session, &blocked, args.length);
 
     match options.wait {
-        Some(limit) => wait::until_free(&mut session, &Vec::from_iter(keys), limit),
+        Some(limit) => wait::until_free(&mut session, &keys.into_iter().collect::<Vec<_>>(), limit),
         None => Ok(Exit::SUCCESS),
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn check(
     problems.sort_by_key(|note| note.line);
     warnings.sort_by_key(|note| note.line);
 
-    let mut warnings = Vec::from_iter(warnings.iter().map(|note| input.describe(note)));
+    let mut warnings: Vec<_> = warnings.iter().map(|note| input.describe(note)).collect();
     if input.text.trim().is_empty() {
         warnings.push(match input.file {
             Some(path) => format!("{} is empty", path.display()),

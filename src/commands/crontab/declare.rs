@@ -173,8 +173,8 @@ fn describe_removed_job(job: &StoredJob) -> String {
     }
 }
 
-/// Adds a remark about each key whose last crontab entry was removed, unless [`gone`] has already
-/// named the key. [`gone`] covers only the keys that this crontab declared, but the store also
+/// Adds a remark about each key whose last crontab entry was removed, unless [`removed_job_remarks`] has already
+/// named the key. [`removed_job_remarks`] covers only the keys that this crontab declared, but the store also
 /// expects a job that has run without being declared.
 pub(super) fn add_abandoned_key_remarks(remarks: &mut Vec<String>, keys: &[Key]) {
     for key in keys {

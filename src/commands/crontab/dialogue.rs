@@ -65,7 +65,7 @@ impl Dialogue {
             self.blank_line();
             output::print_paragraph(heading, 0);
             if !clauses.is_empty() {
-                let sentences = Vec::from_iter(clauses.iter().map(|clause| to_sentence(clause)));
+                let sentences: Vec<_> = clauses.iter().map(|clause| to_sentence(clause)).collect();
                 output::print_paragraph(&sentences.join(" "), INDENT);
             }
         } else if clauses.is_empty() {

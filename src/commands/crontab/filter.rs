@@ -146,7 +146,11 @@ fn convert_or_undo(
     let new_crontab = input.encode(&rewrite.text)?;
     let new_table = Table::read(&rewrite.text, Some(table.format), &machine);
 
-    let mut messages = Vec::from_iter(rewrite.notes.iter().map(|note| input.describe(note)));
+    let mut messages: Vec<_> = rewrite
+        .notes
+        .iter()
+        .map(|note| input.describe(note))
+        .collect();
     if let Ok(new_table) = &new_table
         && !args.undo
     {

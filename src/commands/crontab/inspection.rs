@@ -124,7 +124,7 @@ impl Stores<'_> {
 
         for (launch, indices) in launches {
             let account = self.account(launch)?;
-            let keys = Vec::from_iter(indices.iter().map(|index| &jobs[*index].key));
+            let keys: Vec<_> = indices.iter().map(|index| &jobs[*index].key).collect();
             let findings = self.examine_as_cron(launch, &account, &keys)?;
             inspection
                 .stores
@@ -300,7 +300,7 @@ fn may_have_password_command(launch: &Launch<'_>, machine: &Machine) -> bool {
     }
 }
 
-/// Tests a store as a job would use it, and reads its jobs. Runs in the process of [`as_cron`].
+/// Tests a store as a job would use it, and reads its jobs. Runs in the process of [`run_as_cron`].
 fn examine_store(
     session: &mut Session,
     launch: &Launch<'_>,

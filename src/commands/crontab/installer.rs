@@ -274,7 +274,7 @@ impl Installer<'_> {
         self.warn_of_mistakes(&draft, &proposals)?;
 
         let text = converted.text_with_additions(&additions);
-        let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
+        let mut remarks: Vec<_> = inspection.remarks.iter().cloned().collect();
         let abandoned = crontab::abandoned_keys(&self.table, &converted);
         declare::add_abandoned_key_remarks(&mut remarks, &abandoned);
         let undeclarable = crontab::notes_on_undeclarable_jobs(&self.parse_table(&text)?);
@@ -524,7 +524,11 @@ impl Installer<'_> {
         self.with_jobs(&draft.text, |jobs| {
             for (index, key_doubt) in &inspection.key_doubts {
                 let job = &jobs[*index];
-                let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
+                let lines: Vec<_> = job
+                    .lines
+                    .iter()
+                    .map(|line| draft.original_line(*line))
+                    .collect();
                 let job_proposals: Vec<_> = proposals
                     .iter()
                     .filter(|proposal| lines.contains(&proposal.line))

@@ -8,11 +8,10 @@ use crate::{masking, output};
 
 /// Lists the plain jobs if there are several, and asks about them together.
 pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) -> Result<(), Error> {
-    let plain = Vec::from_iter(
-        proposals
-            .iter_mut()
-            .filter(|proposal| proposal.needs_only_confirmation()),
-    );
+    let plain: Vec<_> = proposals
+        .iter_mut()
+        .filter(|proposal| proposal.needs_only_confirmation())
+        .collect();
     let lines: Vec<usize> = plain.iter().map(|proposal| proposal.line).collect();
     let [first, second, ..] = lines[..] else {
         return Ok(());

@@ -95,7 +95,7 @@ fn run_crontab_program(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigEr
     }
 
     let stderr = String::from_utf8_lossy(&output.stderr);
-    let message = Vec::from_iter(stderr.split_whitespace()).join(" ");
+    let message = stderr.split_whitespace().collect::<Vec<_>>().join(" ");
     let why = if message.is_empty() {
         output.status.to_string()
     } else {

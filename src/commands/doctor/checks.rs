@@ -166,7 +166,7 @@ pub(super) fn check_latency(trial: Trial, ttl: Ttl) -> Finding {
     }
 }
 
-/// Returns the ways in which a server is too slow although [`latency`] has not failed it. Only a slow
+/// Returns the ways in which a server is too slow although [`check_latency`] has not failed it. Only a slow
 /// login is a failure: scripts rely on the exit status, which has never depended on the others.
 pub(super) fn slowness_findings(
     login: Duration,
@@ -180,7 +180,9 @@ pub(super) fn slowness_findings(
         login
     };
 
-    let mut findings = Vec::from_iter(check_login_time(login_of_holder, timing.ttl));
+    let mut findings: Vec<_> = check_login_time(login_of_holder, timing.ttl)
+        .into_iter()
+        .collect();
     if let Some((ttl, origin)) = timing.ttl_setting
         && *ttl < timing.ttl
     {

@@ -203,7 +203,10 @@ impl Hosts {
 /// Returns whether several hosts seem to be the primary. One of them is then likely to be a replica
 /// without `read_only`, which MySQL does not show to an ordinary account.
 fn may_hide_a_replica(hosts: &[HostFindings]) -> bool {
-    let writers = Vec::from_iter(hosts.iter().filter_map(|host| host.writer.clone()));
+    let writers: Vec<_> = hosts
+        .iter()
+        .filter_map(|host| host.writer.clone())
+        .collect();
     checks::check_writers_form_one_cluster(&writers).is_some()
 }
 

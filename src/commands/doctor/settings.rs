@@ -14,7 +14,7 @@ const SETTINGS: &str = "settings";
 
 pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
     let file = sources.file()?;
-    let mut findings = Vec::from_iter(file_in_use(file.path()));
+    let mut findings: Vec<_> = file_in_use(file.path()).into_iter().collect();
     findings.extend(check_file_permissions(file.path()));
 
     for why in settings_errors_for_all_keys(sources) {

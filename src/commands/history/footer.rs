@@ -93,7 +93,7 @@ fn describe_busy_keys(session: &mut Session, query: &Query) -> Result<String, Er
     let mut seen = HashSet::new();
     keys.retain(|key| seen.insert(*key));
     let omitted = keys.len().saturating_sub(FOOTER_KEYS_MAX);
-    let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
+    let listed: Vec<_> = keys.into_iter().take(FOOTER_KEYS_MAX).cloned().collect();
 
     // Skips and schedules are not kept by host.
     if query.host.is_none() {

@@ -395,7 +395,7 @@ fn follow(
     Ok(())
 }
 
-/// Selects the entries that ended since `poll`, or up to [`LATE`] before it.
+/// Selects the entries that ended since `poll`, or up to [`MAX_COMMIT_DELAY`] before it.
 fn ended_since(poll: Tick, query: &Query) -> Query {
     Query {
         since: Some(clock::now() - poll + MAX_COMMIT_DELAY),

@@ -78,7 +78,7 @@ impl Answers {
     }
 
     fn write_into(&self, table: &Table<'_>) -> Draft {
-        let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
+        let mut lines: Vec<_> = table.lines.iter().map(|line| (*line).to_owned()).collect();
         let mut new_lines = Vec::new();
         let mut annotated_skips = Vec::new();
         for job in &table.jobs {

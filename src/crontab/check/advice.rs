@@ -50,7 +50,7 @@ pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advi
         .chain(on_calls)
         .chain(on_host_checks);
 
-    let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
+    let mut advice: Vec<_> = notes.map(|note| Advice { note, entry: None }).collect();
     advice.extend(check_hidden_statuses(table, host));
     advice.sort_by_key(|advice| advice.note.line);
     advice

@@ -32,7 +32,10 @@ pub(crate) fn check_shared_flocks(
             continue;
         }
 
-        let mut lines = Vec::from_iter(jobs.iter().map(|job| number(job.line).to_string()));
+        let mut lines: Vec<_> = jobs
+            .iter()
+            .map(|job| number(job.line).to_string())
+            .collect();
         lines.dedup();
         let (others, all) = match &lines[1..] {
             [one] => (format!("that of line {one}"), "both lines"),

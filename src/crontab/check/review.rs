@@ -184,7 +184,10 @@ fn doubts_regardless_of_pipefail(
 ) -> Vec<Doubt> {
     let mut found = find_doubts(original, host);
     if original.command != without_pipefail.command {
-        let kinds = Vec::from_iter(find_doubts(without_pipefail, host).iter().map(discriminant));
+        let kinds: Vec<_> = find_doubts(without_pipefail, host)
+            .iter()
+            .map(discriminant)
+            .collect();
         found.retain(|doubt| kinds.contains(&discriminant(doubt)));
     }
     found

@@ -22,12 +22,11 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 /// Returns the advice, in the order of its lines.
 pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
-    let lines = Vec::from_iter(
-        table
-            .jobs
-            .iter()
-            .filter_map(|job| Some((job, LockedCommand::parse(job)?))),
-    );
+    let lines: Vec<_> = table
+        .jobs
+        .iter()
+        .filter_map(|job| Some((job, LockedCommand::parse(job)?)))
+        .collect();
     let mut uses_of_keys = HashMap::new();
     for (_, locked) in &lines {
         *uses_of_keys.entry(locked.value("key")).or_insert(0) += 1;

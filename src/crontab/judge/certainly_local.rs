@@ -56,7 +56,7 @@ pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
         return false;
     }
 
-    let arguments = Vec::from_iter(step.arguments());
+    let arguments: Vec<_> = step.arguments().collect();
     match (step.program(), &arguments[..]) {
         ("docker", [object, "prune", ..]) => is_among(DOCKER_OBJECTS, object),
         ("invoke-rc.d", ["anacron", ..]) => true,
@@ -104,7 +104,7 @@ pub(super) fn is_within(path: &str, directory: &str) -> bool {
 }
 
 pub(super) fn does_no_work(step: &ShellStep) -> bool {
-    let arguments = Vec::from_iter(step.arguments());
+    let arguments: Vec<_> = step.arguments().collect();
     match (step.program(), &arguments[..]) {
         ("command", ["-v", _]) => true,
         // Debian and certbot's own instructions let Perl or Python sleep for a random time.

@@ -92,7 +92,7 @@ impl ScriptFile {
 
 /// Returns the program with which a line of a script searches the processes.
 fn process_search_program(line: &str) -> Option<&'static str> {
-    let words = Vec::from_iter(line.split(|c: char| !c.is_alphanumeric()));
+    let words: Vec<_> = line.split(|c: char| !c.is_alphanumeric()).collect();
     if words.contains(&"pgrep") {
         Some("pgrep")
     } else if words.contains(&"ps") && line.contains('|') {

@@ -37,7 +37,7 @@ pub(in crate::crontab) fn entry_name(marker: &str) -> &str {
 pub(super) fn resembles_directive(comment: &str) -> bool {
     let text = comment.to_lowercase().replace([':', '#', '='], " ");
     let is_near = |word, right, typos| strsim::damerau_levenshtein(word, right) <= typos;
-    match Vec::from_iter(text.split_whitespace())[..] {
+    match text.split_whitespace().collect::<Vec<_>>()[..] {
         [name, word] if is_near(word, SKIP, 1) => is_near(name, "dblock", 2),
         [name, option, ..] if option.starts_with("--") => is_near(name, "dblock", 2),
         [joined] => is_near(joined, "dblock-skip", 1),

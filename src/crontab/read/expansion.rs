@@ -131,7 +131,7 @@ mod tests {
                 let text =
                     substitute_variables(word, |name| (name == "V").then_some(value)).expect(word);
                 let words = shell::tokenize(&text).expect(word).into_iter();
-                let ours = String::from_iter(words.map(|word| word.text + "|"));
+                let ours: String = words.map(|word| word.text + "|").collect();
                 let script = format!("for word in {word}; do printf '%s|' \"$word\"; done");
                 #[expect(clippy::disallowed_methods, reason = "the test needs a shell")]
                 let real = Command::new("sh")

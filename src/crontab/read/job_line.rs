@@ -123,7 +123,10 @@ impl<'a> JobLine<'a> {
         }
 
         let field_count = if rest.starts_with('@') { 1 } else { 5 };
-        let fields = Vec::from_iter((0..field_count).map(|_| next_word(&mut rest))).join(" ");
+        let fields = (0..field_count)
+            .map(|_| next_word(&mut rest))
+            .collect::<Vec<_>>()
+            .join(" ");
         let user = match format {
             Format::System => Some(next_word(&mut rest)),
             Format::User | Format::Busybox => None,

@@ -108,7 +108,7 @@ fn has_implicit_option(step: &ShellStep) -> bool {
 }
 
 fn has_explicit_option(step: &ShellStep) -> bool {
-    let words = Vec::from_iter(step.arguments());
+    let words: Vec<_> = step.arguments().collect();
     words.iter().enumerate().any(|(at, word)| {
         let next = words.get(at + 1).copied().unwrap_or_default();
         let (option, value) = word.split_once('=').unwrap_or((word, next));

@@ -166,7 +166,7 @@ fn is_ever_started(job: &JobLine<'_>) -> bool {
     job.fields == "@reboot" || !matches!(times_of(job), Ok(None))
 }
 
-/// Returns a note on each line with a scheduled job that [`expected`] leaves out: one whose key or schedule
+/// Returns a note on each line with a scheduled job that [`expected_jobs`] leaves out: one whose key or schedule
 /// a shell expands, or one within a script.
 pub(crate) fn notes_on_undeclarable_jobs(table: &Table<'_>) -> Vec<LineNote> {
     let jobs = expected_jobs(table).unwrap_or_default();

@@ -53,7 +53,7 @@ impl<'a> Table<'a> {
     }
 
     fn parse(text: &'a str, format: Format) -> Result<Self, LineNote> {
-        let lines = Vec::from_iter(text.split_inclusive('\n'));
+        let lines: Vec<_> = text.split_inclusive('\n').collect();
         let assignments = Rc::new(parse_assignments(&lines));
 
         let mut reader = TableReader::default();

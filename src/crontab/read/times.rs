@@ -65,7 +65,7 @@ impl Times {
 
 /// BusyBox counts a step in the days of the month from 0.
 fn fields_for_busybox(fields: &str) -> String {
-    let mut fields = Vec::from_iter(fields.split(' ').map(str::to_owned));
+    let mut fields: Vec<_> = fields.split(' ').map(str::to_owned).collect();
     if let Some(days) = fields.get_mut(2)
         && let Some(step) = days.strip_prefix("*/")
     {

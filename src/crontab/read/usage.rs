@@ -22,7 +22,7 @@ pub(in crate::crontab) fn certain_usage_error(arguments: &[ShellToken]) -> Optio
     Some(in_one_line(&error))
 }
 
-/// Returns the usage error for `true` or `false` after a switch, which [`refusal`] omits if the
+/// Returns the usage error for `true` or `false` after a switch, which [`certain_usage_error`] omits if the
 /// options contain a substitution.
 pub(in crate::crontab) fn stray_word_error(arguments: &[ShellToken]) -> Option<String> {
     let line = UnexpandedLine::parse(command_line(arguments))?;

@@ -71,7 +71,7 @@ impl Changes {
     }
 
     fn apply(mut self, table: &Table<'_>) -> EditedCrontab {
-        let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
+        let mut lines: Vec<_> = table.lines.iter().map(|line| (*line).to_owned()).collect();
         for job in &table.jobs {
             if let Some(command) = self.commands.get(&job.line) {
                 lines[job.line - 1] = [job.head, command, job.tail].concat();

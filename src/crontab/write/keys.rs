@@ -170,7 +170,10 @@ fn ends_with_name_of(name: &str, tokens: &[ShellToken]) -> bool {
 /// Returns the text whose checksum is part of a key, so no version may change it. The `tokens` are
 /// those of `command`.
 fn checksum_input(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
-    let words = Vec::from_iter(tokens.iter().map(|token| &command[token.span.clone()]));
+    let words: Vec<_> = tokens
+        .iter()
+        .map(|token| &command[token.span.clone()])
+        .collect();
     [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
 }
 

@@ -48,7 +48,7 @@ pub(in crate::crontab) fn required_options(doubts: &[Doubt]) -> String {
         .collect()
 }
 
-/// Returns what the user can do about a doubt. If [`line_instead`] has a line, this introduces it.
+/// Returns what the user can do about a doubt. If [`replacement_line`] has a line, this introduces it.
 pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
     match doubt {
         Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it lets it run on every host".to_owned(),

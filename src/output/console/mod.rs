@@ -95,7 +95,7 @@ impl Console {
         }
     }
 
-    /// Returns whether a person sees the lines of [`Self::waiting`] as they are printed.
+    /// Returns whether a person sees the lines of [`Self::report_waiting`] as they are printed.
     pub(crate) fn is_watched(self) -> bool {
         !self.quiet && !self.mailed && prints_to_terminal()
     }

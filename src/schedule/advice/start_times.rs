@@ -65,7 +65,7 @@ impl<'a> Advice<'a> {
             return Vec::new();
         };
 
-        let mut records = Vec::from_iter(self.job.records.due_times());
+        let mut records: Vec<_> = self.job.records.due_times().iter().collect();
         records.retain(|record| record.stamp.line == last.stamp.line);
         keep_last(&mut records, count);
         records
@@ -186,7 +186,7 @@ fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32>
     let own = calendar.utc_offset(*starts.last()?);
 
     // The zones of the world lie between -12:00 and +14:00.
-    let mut offsets = Vec::from_iter((-24..=28).map(|half_hours| half_hours * 1800));
+    let mut offsets: Vec<_> = (-24..=28).map(|half_hours| half_hours * 1800).collect();
     offsets.retain(|offset| *offset != own);
     offsets.sort_by_key(|offset: &i32| {
         let is_half_hour = offset % 3600 != 0;

@@ -25,7 +25,7 @@ impl Preference {
     /// Returns `None` if no host is preferred to this one. Never rejects `list` as malformed,
     /// because earlier versions accept any value of `DBLOCK_PREFER`.
     pub(crate) fn for_host(list: &str, host: &str) -> Option<Self> {
-        let names = Vec::from_iter(Self::names(list));
+        let names: Vec<_> = Self::names(list).collect();
         let favourite = *names.first()?;
         let hosts_ahead = names
             .iter()

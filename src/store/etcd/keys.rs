@@ -105,7 +105,7 @@ pub(super) fn encode_cell(mark: u64, made_at: i64, renewed_at: i64, text: &str) 
     format!("{mark} {made_at} {renewed_at} {text}")
 }
 
-/// Reverses [`value`]. Another program's value becomes a cell with meaningless text.
+/// Reverses [`encode_cell`]. Another program's value becomes a cell with meaningless text.
 fn decode_cell(name: CellName, pair: &KeyValue, timer: Option<Countdown>) -> Cell {
     let value = String::from_utf8_lossy(&pair.value);
     let mut parts = value.splitn(4, ' ');

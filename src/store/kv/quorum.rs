@@ -167,7 +167,7 @@ impl<C: KvBackend> Quorum<C> {
         self.require_majority(answers)
     }
 
-    /// Like [`Self::ask`], for a call that reads a key. It also copies the key's newest records to each
+    /// Like [`Self::ask_majority`], for a call that reads a key. It also copies the key's newest records to each
     /// server that has answered, so a rolling restart loses nothing.
     fn ask_and_share_records<T: Send>(
         &mut self,

@@ -26,7 +26,7 @@ pub(super) enum GroupMembership {
     Unsupported,
 }
 
-/// Marks the error with which a member rejects the session settings. Retry with [`Group::Member`].
+/// Marks the error with which a member rejects the session settings. Retry with [`GroupMembership::Member`].
 pub(super) const HAS_GROUP: &str = "THE_SETTINGS_OF_A_GROUP";
 
 /// The condition for a group member. It queries a table, because naming the plugin's variable is an

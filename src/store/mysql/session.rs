@@ -3,7 +3,7 @@
 use super::group::{GroupMembership, GroupNeed};
 use super::primary::{IS_READ_ONLY, NEEDS_PRIMARY};
 
-/// Number of statements of [`session`].
+/// Number of statements of [`session_statements`].
 pub(super) const SESSION_STATEMENT_COUNT: usize = 2;
 
 /// Returns the settings that the other statements of a packet rely on. They only
@@ -88,7 +88,7 @@ pub(super) enum NodeState {
     Unready,
 }
 
-/// Marks the error with which [`session`] fails if the session's time is not the server's. Send
+/// Marks the error with which [`session_statements`] fails if the session's time is not the server's. Send
 /// [`OWN_CLOCK`] before retrying.
 pub(super) const PRESET_CLOCK: &str = "THE_TIME_OF_THE_SERVER";
 
@@ -133,7 +133,7 @@ impl Wsrep {
 const MYSQL_WITH_GALERA: &str = "@@version_comment LIKE '%XtraDB Cluster%' \
      OR @@version_comment LIKE '%wsrep%' OR @@version_comment LIKE '%Galera%'";
 
-/// Marks the error with which [`session`] fails on MySQL with Galera. Retry with
+/// Marks the error with which [`session_statements`] fails on MySQL with Galera. Retry with
 /// [`Wsrep::Present`].
 pub(super) const HAS_GALERA: &str = "THE_SETTINGS_OF_GALERA";
 

@@ -344,7 +344,7 @@ impl Dialer {
         log_in: impl Fn(&Server) -> Result<T, ConnectFailure>,
     ) -> Result<T, ConnectFailure> {
         let refusals = &self.server.refusals;
-        let mut order = Vec::from_iter(&candidates.all);
+        let mut order: Vec<_> = candidates.all.iter().collect();
         order.sort_by_key(|credentials| {
             refusals.password_status(credentials, peer) == PasswordStatus::SecondChoice
         });

@@ -124,7 +124,7 @@ pub(crate) fn no_primary_message(
     failures: &BTreeMap<usize, StoreError>,
 ) -> String {
     let name = |host: &usize| server.with_only_host(*host).to_string();
-    let replicas = Vec::from_iter(replicas.iter().map(name));
+    let replicas: Vec<_> = replicas.iter().map(name).collect();
     let mut text = match &replicas[..] {
         [one] => format!("{one} is read-only"),
         all => format!("{} are read-only", all.join(" and ")),

@@ -289,7 +289,11 @@ impl Host {
     }
 
     pub(super) fn join(hosts: &[Self], separator: &str) -> String {
-        Vec::from_iter(hosts.iter().map(Self::to_string)).join(separator)
+        hosts
+            .iter()
+            .map(Self::to_string)
+            .collect::<Vec<_>>()
+            .join(separator)
     }
 }
 

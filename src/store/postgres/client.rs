@@ -30,7 +30,7 @@ pub(super) struct ReconnectingClient {
     pub(super) database: Database,
     pub(super) dialer: Dialer,
     open: Option<Connection>,
-    /// Why [`Self::prepare`] failed, until a call has returned it.
+    /// Why [`Self::connect_early`] failed, until a call has returned it.
     early_error: Option<StoreError>,
     /// The id of the server process that answered the last packet.
     pub(super) process: Option<i32>,

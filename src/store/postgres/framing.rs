@@ -43,12 +43,12 @@ pub(super) fn frame_packet(packet: &Packet, limit: Duration) -> String {
     framed.collect()
 }
 
-/// Returns the id of the server's process, from the results of [`text`].
+/// Returns the id of the server's process, from the results of [`frame_packet`].
 pub(super) fn backend_pid(results: &[StatementResult]) -> Option<i32> {
     results.get(1)?.cell(0)
 }
 
-/// Keeps those results of [`text`] that belong to committed transactions. Sets no error.
+/// Keeps those results of [`frame_packet`] that belong to committed transactions. Sets no error.
 pub(super) fn keep_committed_results(
     packet: &Packet,
     mut results: Vec<StatementResult>,

@@ -71,7 +71,7 @@ pub(super) fn raise_token(grant: &Grant) -> String {
     format!("UPDATE {LOCKS} SET token={token} WHERE {own} RETURNING token")
 }
 
-/// Selects the highest token of a request's [rivals](of_rivals), or NULL if it has none.
+/// Selects the highest token of a request's [rivals](is_rival), or NULL if it has none.
 pub(super) fn highest_rival_token(request: &Request) -> String {
     let which = is_rival(request);
     format!("SELECT max(token) FROM {LOCKS} WHERE {which}")

@@ -181,7 +181,7 @@ fn is_true(row: &TextRow, column: &str) -> bool {
     row.get(column) == Some("1")
 }
 
-/// Returns the queries for [`judge`]. They lock no table of dblock's and need no privilege. They
+/// Returns the queries for [`judge_lock_table`]. They lock no table of dblock's and need no privilege. They
 /// avoid joins, which take a new session longer to plan than the whole attempt.
 pub(super) fn schema_queries() -> [String; 3] {
     let class = "FROM pg_class WHERE relname='lock' AND relnamespace=to_regnamespace('dblock')";
@@ -397,7 +397,7 @@ pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
 /// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
 pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<Finding>> {
     let MissingParts { objects, columns } = find_missing(client)?;
-    let additions = Vec::from_iter(columns.into_iter().chain(objects));
+    let additions: Vec<_> = columns.into_iter().chain(objects).collect();
     // A session that waits for a table blocks all later ones, including renewals.
     let preamble = ["SET lock_timeout='1s'".to_owned()];
     let remedy = sql::administrator_advice(&preamble, &additions);

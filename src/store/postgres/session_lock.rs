@@ -44,7 +44,7 @@ pub(super) fn take(
     Ok(!client.ask(lock)?.rows.is_empty())
 }
 
-/// Returns whether anybody has locked one of these slots. The server computes each [`number`],
+/// Returns whether anybody has locked one of these slots. The server computes each [`advisory_lock_number`],
 /// because a list of them would take 20 kB.
 pub(super) fn is_any_locked(
     client: &mut ReconnectingClient,

@@ -113,7 +113,9 @@ impl Rivals {
             .by_id
             .iter()
             .filter(|(_, other)| other.place < rival.place);
-        let wanted = Vec::from_iter(gone.map(|(id, _)| id.demand().and_then(Demand::slot)));
+        let wanted: Vec<_> = gone
+            .map(|(id, _)| id.demand().and_then(Demand::slot))
+            .collect();
         let mut untouched = vacancy.common_slots(&self.vacancy);
         for slot in wanted.iter().flatten() {
             untouched.take(*slot);

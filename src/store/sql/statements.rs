@@ -203,7 +203,7 @@ impl Dialect {
 
 /// The history and the skip counters.
 impl Dialect {
-    /// Like [`Self::of_keys`], for entries that are ordered [by time](Self::by_time).
+    /// Like [`Self::matches_keys`], for entries that are ordered [by time](Self::order_by_time).
     pub(super) fn matches_history_keys(&self, keys: &[Key]) -> String {
         match keys {
             // The planner drops a column from the order if it equals a constant, but not for a list.

@@ -165,7 +165,7 @@ pub(crate) trait Tables {
         Ok(found)
     }
 
-    /// Deletes what [`Dialect::oldest`] found after `latest` was recorded, except the entry
+    /// Deletes what [`Dialect::select_oldest`] found after `latest` was recorded, except the entry
     /// that may be the key's last success. It uses the primary key, so that it locks no gap that
     /// others insert into.
     fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry, retention: Retention) -> Result<()> {

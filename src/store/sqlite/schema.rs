@@ -133,7 +133,7 @@ const HISTORY: Definition = Definition {
 /// The condition of the index of failures, which a query has to repeat in order to use it.
 pub(super) const NOT_ZERO: &str = "(outcome NOT IN ('exited', 'released') OR status <> 0)";
 
-/// Returns whether the history has the indexes of [`index`].
+/// Returns whether the history has the indexes of [`create_indexes`].
 pub(super) fn is_indexed(connection: &Connection) -> rusqlite::Result<bool> {
     let query = "PRAGMA index_info(dblock_history_key)";
     connection.prepare(query)?.exists([])

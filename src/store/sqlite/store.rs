@@ -515,7 +515,7 @@ impl Admin for SqliteStore {
 
         match Admin::pending_upgrade(self)? {
             Some(pending) => Ok(vec![pending]),
-            None => self.read(|tx| Ok(Vec::from_iter(tx.growth_finding()))),
+            None => self.read(|tx| Ok(tx.growth_finding().into_iter().collect())),
         }
     }
 

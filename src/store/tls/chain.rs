@@ -161,7 +161,7 @@ impl<'a> ChainSearch<'a> {
     ) -> Result<(), Error> {
         let mut roots = RootCertStore::empty();
         roots.add(top.der.into())?;
-        let between = Vec::from_iter(between.iter().map(|link| link.der.into()));
+        let between: Vec<_> = between.iter().map(|link| link.der.into()).collect();
         let verified = verify_server_cert_signed_by_trust_anchor(
             &ParsedCertificate::try_from(&CertificateDer::from(server.der))?,
             &roots,

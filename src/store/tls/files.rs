@@ -44,7 +44,12 @@ impl KeyFile {
             .replace('\u{feff}', "")
             .replace("----------BEGIN", "-----\n-----BEGIN");
         if pem.contains("-----BEGIN") {
-            text = Vec::from_iter(pem.lines().map(str::trim)).join("\n").into();
+            text = pem
+                .lines()
+                .map(str::trim)
+                .collect::<Vec<_>>()
+                .join("\n")
+                .into();
         }
         Ok(Self { path, text })
     }

@@ -30,7 +30,7 @@ fn is_same_attribute(one: &AttributeTypeAndValue<'_>, other: &AttributeTypeAndVa
 
 fn normalized_text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     let text = text_of(attribute)?.to_ascii_lowercase();
-    Some(Vec::from_iter(text.split_ascii_whitespace()).join(" "))
+    Some(text.split_ascii_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 /// Returns the value of an attribute, if it is a string.

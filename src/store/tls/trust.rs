@@ -122,7 +122,11 @@ impl Verifier {
             return Err(CertificateError::UnknownIssuer.into());
         }
 
-        let roots = RootCertStore::from_iter(self.public_authorities.iter().cloned());
+        let roots = self
+            .public_authorities
+            .iter()
+            .cloned()
+            .collect::<RootCertStore>();
         let algorithms = self.algorithms.all;
         let der = CertificateDer::from(server.der);
         let parsed = ParsedCertificate::try_from(&der)?;
@@ -151,7 +155,7 @@ impl Verifier {
             None
         };
 
-        let mut candidates = Vec::from_iter(own_kind);
+        let mut candidates: Vec<_> = own_kind.iter().collect();
         if is_lenient {
             candidates.extend(&names);
             candidates.extend(&common);
@@ -178,7 +182,7 @@ impl Verifier {
             )));
         }
 
-        let presented = [names, addresses, Vec::from_iter(common)].concat();
+        let presented = [names, addresses, common.into_iter().collect()].concat();
         Err(Error::from(CertificateError::NotValidForNameContext {
             expected: host.to_owned(),
             presented,

@@ -52,7 +52,7 @@ pub(super) fn slot_paths(root: &str, key: &Key, slots: &[u16]) -> Vec<(String, C
         .collect()
 }
 
-/// Reverses the last part of [`path`]. Other programs may have nodes of their own.
+/// Reverses the last part of [`cell_path`]. Other programs may have nodes of their own.
 pub(super) fn parse_node_name(node: &str) -> Option<(Key, CellName)> {
     let (key, name) = node.split_once('@')?;
     let key = percent_decode_str(key).decode_utf8().ok()?;

@@ -33,7 +33,7 @@ pub(super) struct ZooKeeperBackend {
     dialer: Dialer,
     /// The path in the URL: empty, or with a leading `/`.
     root: String,
-    /// The session of the current call: see [`Self::within`].
+    /// The session of the current call: see [`Self::with_session`].
     session: ZkSession,
     /// The session that owns a lease. It sends nothing else, because every request prolongs all
     /// that a session owns, and a lease must last only as long as it is renewed.

@@ -369,7 +369,7 @@ pub(crate) fn seems_to_span_namespaces(tops: &[Pid]) -> bool {
     const LOOKS_MAX: usize = 100;
     let own = namespace(getpid(), "pid");
 
-    let mut waiting = VecDeque::from_iter(tops.iter().copied());
+    let mut waiting: VecDeque<_> = tops.iter().copied().collect();
     for _ in 0..LOOKS_MAX {
         let Some(pid) = waiting.pop_front() else {
             break;

@@ -126,7 +126,7 @@ pub(crate) fn split_into_batches(
     let mut bytes = 0;
 
     for (index, update) in updates.iter().enumerate() {
-        let items = Vec::from_iter(items_of(update, now));
+        let items: Vec<_> = items_of(update, now).collect();
         let own_bytes: usize = items.iter().map(|item| item.text(None).len() + 1).sum();
         let fits = count + items.len() <= DESCRIBED_MAX && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
@@ -151,12 +151,11 @@ fn items_of(update: &KeyUpdate, now: HostTime) -> impl Iterator<Item = AlertItem
 }
 
 fn subject(items: &[AlertItem], host: &str) -> String {
-    let mut names = Vec::from_iter(
-        items
-            .iter()
-            .take(SUBJECT_ITEMS_MAX)
-            .map(|item| item.title(host)),
-    );
+    let mut names: Vec<_> = items
+        .iter()
+        .take(SUBJECT_ITEMS_MAX)
+        .map(|item| item.title(host))
+        .collect();
     if items.len() > SUBJECT_ITEMS_MAX {
         names.push(format!("and {} more", items.len() - SUBJECT_ITEMS_MAX));
     }
@@ -166,7 +165,7 @@ fn subject(items: &[AlertItem], host: &str) -> String {
 /// Returns a paragraph for each of the first items, and a line for each of the others.
 fn body(items: &[AlertItem], host: &str, screen: Option<Screen>) -> String {
     let (described, others) = items.split_at(items.len().min(DESCRIBED_MAX));
-    let mut paragraphs = Vec::from_iter(described.iter().map(|item| item.text(screen)));
+    let mut paragraphs: Vec<_> = described.iter().map(|item| item.text(screen)).collect();
     if !others.is_empty() {
         paragraphs.push(others.iter().map(|item| item.title(host) + "\n").collect());
     }

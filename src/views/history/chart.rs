@@ -321,7 +321,7 @@ pub(super) fn axis_ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<Axi
     ticks
 }
 
-/// Returns the shortest of [`STEPS`] that leaves room for the labels, or else the longest.
+/// Returns the shortest of [`TICK_STEPS_MINUTES`] that leaves room for the labels, or else the longest.
 fn minutes_between_ticks(timeline: &HistoryChart<'_>, columns: usize) -> i64 {
     let minutes = timeline.span_millis() / 60_000;
     for step in TICK_STEPS_MINUTES {

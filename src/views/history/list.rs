@@ -167,7 +167,7 @@ impl HistoryTable {
             let notes = reason_or_note(entry)
                 .into_iter()
                 .chain(event_remarks(entry, details));
-            cells[Self::NOTE_COLUMN] = Vec::from_iter(notes).join("; ");
+            cells[Self::NOTE_COLUMN] = notes.collect::<Vec<_>>().join("; ");
         }
         (cells, Glyph::from_entry(entry).style().tone)
     }

@@ -325,7 +325,7 @@ fn duration_plot(
                 role="img" aria-label={ (name) ": " (label) } {
                 @for glyph in Glyph::BARS {
                     @let bars = lane.bars.iter().filter(|bar| bar.glyph == glyph);
-                    @let path = String::from_iter(bars.filter_map(stroke));
+                    @let path: String = bars.filter_map(stroke).collect();
                     @if !path.is_empty() { path class=(glyph.style().class) d=(path) {} }
                 }
             }

@@ -376,7 +376,11 @@ impl<'a> HistoryChart<'a> {
 
     /// Returns the lanes, those in trouble first.
     pub(super) fn ordered_lanes(&self) -> Vec<(&'a str, &Lane<'a>)> {
-        let mut lanes = Vec::from_iter(self.lanes.iter().map(|(name, lane)| (*name, lane)));
+        let mut lanes: Vec<_> = self
+            .lanes
+            .iter()
+            .map(|(name, lane)| (*name, lane))
+            .collect();
         lanes.sort_by_key(|(_, lane)| (lane.trouble.is_none(), lane.trouble));
         lanes
     }

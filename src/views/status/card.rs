@@ -123,7 +123,7 @@ pub(crate) fn diagnosis_paragraph(
     diagnosis_paragraph_with(&[], key, diagnosis, output, screen)
 }
 
-/// Like [`paragraph`], with labelled `facts` before the steps.
+/// Like [`diagnosis_paragraph`], with labelled `facts` before the steps.
 pub(crate) fn diagnosis_paragraph_with(
     facts: &[(&str, String)],
     key: &dyn Display,

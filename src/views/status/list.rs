@@ -103,7 +103,7 @@ fn text_for_pipe(overview: &Overview, all: bool) -> String {
         text += &format!("\n{}", idle_table(&former, overview, None));
     }
     if !overview.waiters_of_host.is_empty() {
-        let waiters = Vec::from_iter(&overview.waiters_of_host);
+        let waiters: Vec<_> = overview.waiters_of_host.iter().collect();
         text += &format!("\n{}", waiter_table(&waiters, None));
     }
 
@@ -165,7 +165,11 @@ impl<'a> Sections<'a> {
         busy.retain(|line| all || !line.is_in_trouble);
 
         let mut idle = if all {
-            Vec::from_iter(overview.schedules.iter().map(|state| state.job.key()))
+            overview
+                .schedules
+                .iter()
+                .map(|state| state.job.key())
+                .collect::<Vec<_>>()
         } else {
             scheduled
                 .iter()

@@ -13,7 +13,7 @@ use crate::system::keyboard::Press;
 
 /// Switches to the alternate screen, and hides the cursor.
 pub(crate) const ENTER_ALTERNATE_SCREEN: &str = "\x1b[?1049h\x1b[?25l";
-/// Undoes [`ENTER`]. The newline is for terminals without an alternate screen.
+/// Undoes [`ENTER_ALTERNATE_SCREEN`]. The newline is for terminals without an alternate screen.
 pub(crate) const LEAVE_ALTERNATE_SCREEN: &str = "\n\x1b[?25h\x1b[?1049l";
 
 /// The age at which a snapshot is marked as out of date.

@@ -47,7 +47,7 @@ pub(super) struct ReconnectingClient {
     database: Database,
     pub(super) dialer: Dialer,
     open: Option<Connection>,
-    /// Why [`Self::prepare`] failed, until a call has returned it.
+    /// Why [`Self::connect_early`] failed, until a call has returned it.
     early_error: Option<StoreError>,
     /// Whether the connection holds a key's user-level lock, which the next waiter sleeps on.
     has_queue_lock: bool,

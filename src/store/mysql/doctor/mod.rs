@@ -80,7 +80,10 @@ fn check_version(facts: &ServerFacts) -> Finding {
 }
 
 fn check_writable(facts: &ServerFacts) -> Finding {
-    let on = Vec::from_iter(READ_ONLY.split(' ').filter(|name| facts.is_on(name)));
+    let on: Vec<_> = READ_ONLY
+        .split(' ')
+        .filter(|name| facts.is_on(name))
+        .collect();
     if on.is_empty() {
         return Finding::fine(WRITABLE, "the server accepts writes");
     }

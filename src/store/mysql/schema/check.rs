@@ -45,14 +45,14 @@ impl MissingColumns {
     }
 }
 
-/// The positions in a packet of the results that [`judge`] needs.
+/// The positions in a packet of the results that [`judge_schema`] needs.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::store::mysql) struct SchemaHandles {
     version: Handle,
     shown: Handle,
 }
 
-/// Adds the queries for [`judge`] to a packet. They cost a server next to nothing, while
+/// Adds the queries for [`judge_schema`] to a packet. They cost a server next to nothing, while
 /// its information schema would take longer than the whole attempt.
 pub(in crate::store::mysql) fn push_schema_queries(packet: &mut Packet) -> SchemaHandles {
     SchemaHandles {
@@ -124,7 +124,7 @@ fn restore_collations(want: &TableSchema, table: &TableSchema) -> Option<String>
     Some(format!("ALTER TABLE {} {}", want.name, changes.join(", ")))
 }
 
-/// Judges the results of [`describe`], and returns the columns that the lock table
+/// Judges the results of [`push_schema_queries`], and returns the columns that the lock table
 /// lacks. Returns `None` if the packet failed earlier.
 pub(in crate::store::mysql) fn judge_schema(
     exchange: &Exchange,
