@@ -60,7 +60,7 @@ impl WatchedProcess {
     }
 
     /// Returns a descriptor that is readable once the process has ended. If there is none, poll
-    /// every [`POLL`].
+    /// every [`POLL_INTERVAL`].
     pub(crate) fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         match &self.identity {
             Identity::Pinned(pinned) => Some(pinned.as_fd()),
