@@ -1,14 +1,14 @@
-//! A block with an end is planned maintenance. Its *window* is the time from its beginning to its
-//! end. A due time is *open* while neither a success nor `dblock resolve` has dealt with it. A
+//! Planned maintenance, which is a `dblock block` with an end time. Its *window* lasts as long as the
+//! block. A due time is *open* while neither a success nor `dblock resolve` has dealt with it. A
 //! block can affect an open due time in two ways:
 //!
 //! - It *delays* the run, if it ends while the hosts are still waiting for the lock.
 //! - It *excuses* the due time, if that lies in the window and gets no run. Nobody needs to act on
 //!   that. A run that has failed is never excused.
 //!
-//! The job stays overdue after the block has ended, until the job is due again. So `dblock block`
-//! copies the window into the job's records. If an earlier version placed the block, the next
-//! invocation of the job or of `dblock alert` copies it.
+//! The excuse is still needed after the block is gone, because the job has no new success until it
+//! is due again. So `dblock block` copies the window into the job's records. If an earlier version
+//! placed the block, the next invocation of the job or of `dblock alert` copies it.
 
 use super::decision::due::{MINUTE, ScheduledStart, distance};
 use super::state::ScheduleState;
@@ -66,9 +66,9 @@ impl ScheduleState {
         }
     }
 
-    /// Extends the window back if a change of time zone has moved the first open due time out of
-    /// it. The state `before` the change decides whether that due time is excused, because cron
-    /// used the old times.
+    /// A change of time zone moves the due times, and may move an excused one to before the window.
+    /// Cron still used the times from `before` the change, so this extends the window to keep that
+    /// due time excused.
     pub(super) fn keep_due_time_in_maintenance(&mut self, before: &Self) {
         let old = before.job.first_open_due_time();
         let new = self.job.first_open_due_time();
@@ -144,6 +144,7 @@ impl ScheduleState {
             return None;
         }
 
+        // The excuse ends with the next due time, unless the run for that is still under way.
         let due_again = self.job.next_due(until);
         let is_running = self.job.has_timely_run(due_again);
         if !is_running && self.job.was_due_after(until) {

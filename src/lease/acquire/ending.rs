@@ -77,9 +77,8 @@ impl Acquisition {
         })
     }
 
-    /// Returns when to stop waiting for a busy key. That is later than the caller has asked for if
-    /// it outwaits a restarted Redis that is still settling. Such a server extends the wait at most
-    /// once.
+    /// Returns when to stop waiting for a busy key. A Redis that has restarted grants no lease for a
+    /// while, which is called *settling*. That may extend the caller's wait, but only once.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
         let end = self.requested_wait_ends_at()?;
         Some(match self.key.grants_resume_at() {
@@ -130,8 +129,11 @@ impl Acquisition {
             return self.clean_up_and_end(self.refusal_for_error(error), now);
         }
 
+        // A long outage must not fill the list of our attempts.
         self.stray_rows.forget_oldest();
+        // `retries` counts attempts that were made without a pause, and a pause follows now.
         self.retries.reset_count();
+
         let is_refused_login =
             matches!(error, StoreError::Denied(_)) && !phrases::is_failed_password_command(&error);
         let mut failures = self.store_contact.note_failure(error, now);
@@ -326,7 +328,7 @@ impl Acquisition {
 
         match *cleanup.call {
             // The grant is dealt with. The entry in the queue and the rows of earlier attempts
-            // remain.
+            // still have to be removed.
             Call::Release(..) => self.clean_up_and_end(cleanup.refusal, now),
             _ => Step::End(cleanup.refusal),
         }

@@ -48,8 +48,8 @@ impl Suspicion {
         command_count: usize,
         due_time: HostTime,
     ) -> bool {
-        // Different ids are better examples than equal ones. But a printed suspicion is kept: its
-        // examples change with each invocation, so it may have been printed with different ids.
+        // Two commands with different ids make a more convincing warning than two with the same id.
+        // Once the warning has been printed, replacing the suspicion would only print it again.
         let has_better_examples =
             !self.is_printed() && self.has_equal_ids() && !have_equal_ids(jobs);
         let is_past_joining_period = due_time.since(self.first) > JOINING_PERIOD;
@@ -59,7 +59,8 @@ impl Suspicion {
 }
 
 impl<'a> Advice<'a> {
-    /// Returns the suspicion while hosts still invoke both commands, unless two jobs are proven.
+    /// Returns the suspicion while hosts still invoke both commands. Once it is certain that they are
+    /// two jobs, that is reported as a mismatch instead.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
         let suspicion = self.evidence.variants.suspicion()?;
         if !self.job.records.is_recent_due_time(suspicion.last)
@@ -76,8 +77,9 @@ impl Observer<'_> {
     /// that has lasted. `jobs` are the job that ran and the one that was skipped. `texts` are the
     /// digests of their commands.
     ///
-    /// A job id ignores dates, so it identifies a command across days. If the two ids are equal,
-    /// the commands may differ only by a date, so they count only if their exact texts persist.
+    /// A job's id leaves out any date in its command. So two commands with the same id may be one job
+    /// whose hosts have filled in different dates. They count as variants only if the very same texts
+    /// come back at later due times.
     pub(super) fn track_variants(
         &mut self,
         due_time: HostTime,

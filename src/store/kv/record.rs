@@ -26,8 +26,8 @@ use crate::store::queue::{HEARTBEAT, WaiterAhead};
 /// holders that were late can renew them.
 const KEEP_AFTER_END: Duration = Duration::from_secs(24 * 3600);
 
-/// The milliseconds that a lease appears to have left if it has expired by the clock, but the
-/// server's own timer still runs.
+/// The server ends a lease by a timer of its own, which may run longer than our clock says. Until it
+/// does, the lease is shown with this many milliseconds left.
 const OVERDUE_REMAINING_MS: i64 = 500;
 
 /// The token of a grant that is not stored yet. The real one is the new cell's sequence number.
@@ -83,7 +83,7 @@ struct WaiterRecord {
     /// How long the waiter had waited when it created the cell, in milliseconds.
     waited: u64,
     /// The longest time until the waiter renews the cell again. Versions 0.2.2 to 0.2.7 take a waiter
-    /// for dead if it is later than that.
+    /// for dead if its renewal comes later.
     #[serde(skip_serializing_if = "Option::is_none")]
     sleeps: Option<u64>,
 }
