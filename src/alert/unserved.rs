@@ -102,7 +102,7 @@ fn due_covered_by_other_command(
         format_missed_times(missed, facts.now),
         shown_command(&other.command)
     );
-    let step = "unless that command has done its work, check why the job does not run";
+    let step = "unless that command has done the job's work, check why the job does not run";
     let diagnosis = Diagnosis::new(DiagnosisKind::Missed, &headline, step);
     Some((missed.last, diagnosis))
 }

@@ -26,7 +26,7 @@ impl Intent {
 const INTENTS: &[Intent] = &[
     Intent {
         words: "unlock free steal force break",
-        answer: "'force-release KEY' takes a lock from its holder, 'unblock KEY' lifts a block",
+        answer: "'force-release KEY' takes a lock from its holder; 'unblock KEY' lifts a block",
         task: None,
     },
     Intent {
@@ -71,7 +71,7 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "pause suspend disable hold freeze skip maintenance",
-        answer: "'block KEY' keeps a job from starting, until 'unblock KEY' or the end of --for",
+        answer: "'block KEY' keeps a job from starting, until you run 'unblock KEY' or the time set with --for is up",
         task: Some("Pause a job"),
     },
     Intent {
@@ -189,7 +189,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "without --install, it only prints the result: 'crontab -l | dblock crontab'".to_owned()
         }
         (ErrorKind::UnknownArgument, "crontab") if argument == "--uninstall" => {
-            "'crontab --install --undo' takes the locks off again".to_owned()
+            "'crontab --install --undo' removes the locks".to_owned()
         }
         (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
             with_task_reference("let a job fail on purpose", TEST_ALERT)

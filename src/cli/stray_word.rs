@@ -85,7 +85,7 @@ impl StrayWord {
             // The word itself may be a secret, such as the URL of a ping.
             Self::AfterText { option } => Some(format!(
                 "{option} takes one word, so the next word runs as the job: put quotes around the \
-                 whole value, or -- before that word if it is the job"
+                 whole value, or put -- before that word if it is the job"
             )),
         }
     }
@@ -94,8 +94,8 @@ impl StrayWord {
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
         match self {
             Self::AfterSwitch { switch, word } if is_yes_or_no(word) => Some(format!(
-                "{switch} takes no value: remove the word after it to turn the option on, or both \
-                 to leave it off"
+                "{switch} takes no value: remove the word after it to turn the option on, or remove \
+                 both to leave it off"
             )),
             Self::AfterSwitch { .. } => None,
             Self::AfterText { option } => Some(format!(

@@ -40,8 +40,8 @@ pub(super) fn show_config(session: Session, args: &ConfigArgs) -> Result<Exit, E
     // Whether runs trim the history is recorded in the store, and this command does not connect.
     if settings.as_ref().is_some_and(limits_the_history) && io::stderr().is_terminal() {
         session.console.notice(
-            &"in a store that a version before 0.2.1 created, runs ignore history-keep until \
-              'dblock init --trim-history'; 'dblock doctor' says if that applies here",
+            &"if the store was created before version 0.2.1, history-keep is ignored until you \
+              run 'dblock init --trim-history'; 'dblock doctor' says if that applies here",
         );
     }
     Ok(Exit::SUCCESS)

@@ -24,7 +24,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let lacks_unit = args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous;
     if has_history && lacks_unit {
         session.console.warn(
-            &"warning: the history is kept, because history-keep has no unit; write 90d for days, \
+            &"warning: no history is deleted, because history-keep has no unit; write 90d for days, \
               or 90s for seconds",
         );
     } else if has_history && keep > kept_by_runs {

@@ -38,7 +38,7 @@ fn unfit_proc_error(fault: ProcFault) -> Error {
     match fault {
         ProcFault::OtherNamespace => Error::new(UnfitHost {
             problem: format!("{danger}: /proc belongs to another pid namespace"),
-            remedy: "mount it for this one (mount -t proc proc /proc)",
+            remedy: "mount /proc for this namespace (mount -t proc proc /proc)",
         }),
         ProcFault::NotMounted => Error::new(ConfigError::Config(format!(
             "{danger}: /proc is not mounted (mount -t proc proc /proc)"

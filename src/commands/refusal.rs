@@ -132,7 +132,7 @@ impl Refused {
                         row.slots,
                         HolderDisplay(row)
                     ),
-                    None => "in use with another number of slots".to_owned(),
+                    None => "in use with a different number of slots".to_owned(),
                 };
                 Self::slots_differ(claim, &usage)
             }

@@ -53,7 +53,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
 
     for key in &running {
         console.warn(&format_args!(
-            "\"{key}\" is left alone, because its job is running"
+            "\"{key}\" was not resolved, because its job is running"
         ));
     }
     for key in overview
@@ -72,7 +72,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
 
     let must_confirm = !args.yes && !keys.is_empty();
     if must_confirm && !output::confirm(&confirmation_prompt(&overview, &keys))? {
-        console.warn(&"nothing was resolved: not confirmed");
+        console.warn(&"nothing was resolved, because you did not confirm");
         return Ok(Status::Usage.into());
     }
 

@@ -40,7 +40,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if !was_known && !had_expired && !is_failing {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!(
-            "\"{key}\" has no schedule, and nothing else to retire{hint}"
+            "nothing to retire: \"{key}\" has no schedule or other records{hint}"
         ));
         return Ok(Status::NotHeld.into());
     }
@@ -71,7 +71,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if let Some(gap) = unreported_gap(&declared) {
         let times = format_missed_times(gap, clock::host_time());
         console.advise(&format_args!(
-            "you will no longer be alerted about its missed runs; most recently, it had no success {times}"
+            "you will no longer be alerted about its missed runs; most recently, it had no successful run {times}"
         ));
     }
     advise_of_run_in_progress(&mut session, key, &declared);

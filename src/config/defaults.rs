@@ -241,7 +241,7 @@ fn unknown_in_section_message(name: &str) -> String {
         }
         Some(setting) => {
             format!(
-                "unknown name '{name}'; if that is '{setting}', move it above the first section"
+                "unknown name '{name}'; if you meant '{setting}', move it above the first section"
             )
         }
         None => unknown_name_message(name, &in_section),

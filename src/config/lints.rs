@@ -47,7 +47,7 @@ pub(super) fn check_duration(name: &str, text: &str) -> Option<String> {
             "{text} has no unit, so neither runs nor gc delete any history: write {text}d for days, or {text}s for seconds"
         )),
         "history-keep" if lacks_unit(text) => Some(format!(
-            "{text} is read as seconds for gc, and runs delete no history: write {text}d for days, or {text}s for seconds"
+            "{text} is read as seconds for gc, and runs don't delete any history: write {text}d for days, or {text}s for seconds"
         )),
         "keep" if lacks_unit(text) => Some(format!(
             "{text} is read as seconds: write {text}d for days, or {text}s for seconds"
@@ -105,16 +105,16 @@ pub(super) fn check_url(url: &str) -> Option<&'static str> {
 
     if has_repeated_login(parts) {
         Some(
-            "everything before the last '@' is one login: write the login once, as in //USER@a,b; a \
-             ',' that belongs to it is %2C",
+            "everything before the last '@' is one login: write the login once, as in //USER@a,b; \
+             within the login, write ',' as %2C",
         )
     } else if parts.path.contains([',', ';', '@']) {
         Some(
             "everything after the first '/' is one path: write the path once, after the last host; \
-             a ',', ';' or '@' that belongs to it is %2C, %3B or %40",
+             within the path, write ',' as %2C, ';' as %3B and '@' as %40",
         )
     } else if has_two_values && !last_values.contains_key("host") {
-        Some("a parameter has two values, and only the last one is used: remove the other")
+        Some("a parameter has two values, and only the last one is used: remove one of them")
     } else if has_remote_host && last_values.contains_key("socket") {
         Some("it names both a host and a socket, and only the socket is used: remove one")
     } else {

@@ -102,7 +102,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
             let side = if *skew > 0 { "ahead of" } else { "behind" };
             let problem = format!("the clock of {host} is {difference} {side} the store's");
             let step =
-                format!("synchronize the clock of {host}; 'dblock doctor' there compares the two");
+                format!("synchronize the clock of {host}; run 'dblock doctor' on that host to compare the clocks");
             (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Hosts {
@@ -121,14 +121,14 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
             } else {
                 let step = MismatchStep {
                     text:
-                        "for one run, add --grace 1h; for two, join the lines in --every with ';'"
+                        "to run it once, add --grace 1h; to run it at both times, list both schedules in --every, separated by ';'"
                             .to_owned(),
                     suggests_grace: true,
                 };
                 ("time", step)
             };
             let problem =
-                format!("the hosts disagree about the {what}, and each runs it: {hosts_and_times}");
+                format!("the hosts disagree about the {what}, and each runs the job: {hosts_and_times}");
             (problem, step)
         }
     }

@@ -165,7 +165,7 @@ pub(super) fn with_advice_on_old_schedule(diagnosis: Diagnosis, facts: Facts<'_>
         diagnosis.headline
     );
     let retire = facts.suggester.command_for_key("retire", facts.key);
-    let restart = NextStep::Sentence("restart the service, which declares it again".to_owned());
+    let restart = NextStep::Sentence("restart the service so that it is declared again".to_owned());
     Diagnosis::with_command_step(diagnosis.kind, &headline, &retire)
         .with_follow_up(FollowUp::new("then", "then", restart))
         .warning_if(diagnosis.is_warning)

@@ -64,7 +64,7 @@ fn describe_note(key: &Key, note: &Note) -> String {
         Note::Killing(sig) => {
             let signal = signals::name(sig.number());
             format!(
-                "the job under \"{key}\" did not end in time after {signal}, killing it; \
+                "the job under \"{key}\" did not end in time after {signal}, so dblock is killing it; \
                      --kill-after gives it more time"
             )
         }

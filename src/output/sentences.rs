@@ -53,7 +53,7 @@ pub(crate) fn explain_skip(
             explain_not_run(key, start, &why)
         }
         SkipReason::TooLate => {
-            let why = "it is later than --wait allows; add --trigger manual to run it now";
+            let why = "the run would start later than --wait allows; add --trigger manual to run it now";
             explain_not_run(key, start, why)
         }
         SkipReason::Resolved { by } => {

@@ -28,7 +28,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The message has not arrived, so it is not recorded as sent.
 #[derive(Debug, thiserror::Error)]
-#[error("the --command {why}, so the next run will try again to send this: {subject}")]
+#[error("the --command {why}, so the next run will try again to send this message: {subject}")]
 pub(super) struct Undelivered {
     why: HookError,
     subject: String,

@@ -157,7 +157,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     running.dedup();
 
     print_keys_in_state(console, &format!("blocked until {until}"), &blocked);
-    print_keys_in_state(console, "already blocked for longer, and left alone", &kept);
+    print_keys_in_state(console, "already blocked for longer, so left alone", &kept);
     print_keys_in_state(
         console,
         "still held (a block doesn't stop running jobs)",
@@ -255,7 +255,7 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
         return Ok(String::new());
     }
 
-    let mut text = "; but this key is unknown".to_owned();
+    let mut text = "; however, this key is unknown".to_owned();
     if key.as_str().contains(['*', '?']) {
         text += ", and a pattern needs --match";
     }

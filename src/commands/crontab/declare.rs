@@ -164,11 +164,11 @@ fn describe_removed_job(job: &StoredJob) -> String {
     let retire = command_for_key("retire", &key);
     if job.is_only_here {
         format!(
-            "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone: {retire}"
+            "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone, run: {retire}"
         )
     } else {
         format!(
-            "\"{key}\" is not in this crontab, but other hosts may run it; once none does: {retire}"
+            "\"{key}\" is not in this crontab, but other hosts may run it; once none does, run: {retire}"
         )
     }
 }
@@ -181,7 +181,7 @@ pub(super) fn add_abandoned_key_remarks(remarks: &mut Vec<String>, keys: &[Key])
         let retire = command_for_key("retire", key);
         if !remarks.iter().any(|remark| remark.ends_with(&retire)) {
             remarks.push(format!(
-                "no entry of this crontab starts \"{key}\" any more; once no host runs it under that key: {retire}"
+                "this crontab no longer runs \"{key}\"; once no other host does either, run: {retire}"
             ));
         }
     }

@@ -183,7 +183,7 @@ fn convert_or_undo(
     } else if !args.undo {
         warn_of_missing_store(console, args, input, new_table.as_ref().ok(), &machine);
         console.notice(
-            &"each job with a key runs on one host; '# dblock: skip' above one lets it run on every host",
+            &"each job with a key runs on one host; '# dblock: skip' above a job lets it run on every host",
         );
     }
     Ok(new_crontab)

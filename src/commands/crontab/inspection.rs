@@ -155,8 +155,8 @@ impl Stores<'_> {
             inspection.add_conversions(findings.conversions);
             if !findings.old_hosts.is_empty() {
                 inspection.remarks.insert(format!(
-                    "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
-                     failed until it has run",
+                    "version 0.2.0 or older uses this store, on {}; that version shows a declared job \
+                     as failed until it has run",
                     findings.old_hosts.join(", ")
                 ));
             }

@@ -173,7 +173,7 @@ fn install_crontab(
     if !args.undo {
         let count = installer
             .declare(&plan)
-            .context("its jobs are not declared; run this again")?;
+            .context("its jobs are not declared; run this command again")?;
         installer.dialogue.say(&format!("jobs declared: {count}"));
     }
     for remark in &plan.remarks {
@@ -191,7 +191,7 @@ fn back_up_and_replace(
 ) -> Result<String, ConfigError> {
     // The questions may have taken a long time.
     if target.read()? != old {
-        let why = "somebody else has edited it in the meantime; run this again";
+        let why = "somebody else has edited it in the meantime; run this command again";
         return Err(ConfigError::Config(why.to_owned()));
     }
 

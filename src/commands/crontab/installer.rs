@@ -296,8 +296,8 @@ impl Installer<'_> {
         for line in &draft.annotated_skips {
             self.dialogue.blank_line();
             self.dialogue.say(&format!(
-                "the skip on line {line} gets a comment naming its entry; if that entry is removed, \
-                 the next job then keeps its lock"
+                "the skip on line {line} gets a comment naming its entry; that way, removing the entry \
+                 won't make the skip apply to the next job"
             ));
         }
 

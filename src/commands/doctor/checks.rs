@@ -233,7 +233,7 @@ fn check_grant_time(grant: Duration, connect_timeout: Duration) -> Option<Findin
     );
     Some(Finding::warning(
         "latency",
-        format!("a login and a grant took {grant} together, and connect-timeout is {limit}"),
+        format!("logging in and acquiring a lock took {grant} together, and connect-timeout is {limit}"),
         "a run without --every may give up with status 69, before its job starts",
         "raise connect-timeout to at least twice that time",
     ))
@@ -375,7 +375,7 @@ pub(super) fn absent_preferred_host_warnings(schedules: &[ScheduleState]) -> Vec
             )),
             "a job may not find the files that another job left on a different host",
             "if that host is up, check for a typo: compare the name with what hostname(1) prints there; \
-             a job that each host runs for itself needs --prefer ''",
+             a job that runs separately on each host needs --prefer ''",
         ));
     }
     findings
@@ -495,7 +495,7 @@ mod tests {
         assert!(warnings(3000, 1000, usual_timing()).is_empty());
         assert_eq!(
             warnings(4500, 1500, usual_timing()),
-            ["a login and a grant took 6000.0 ms together, and connect-timeout is 5s"]
+            ["logging in and acquiring a lock took 6000.0 ms together, and connect-timeout is 5s"]
         );
     }
 

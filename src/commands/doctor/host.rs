@@ -191,7 +191,7 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
         endpoint,
         "check the password, and see 'dblock config show' for the account; if it lacks \
          privileges, an administrator has to run the statements of 'dblock init --print-sql'; \
-         if they create the account, run the command in their last line too",
+         if those statements create the account, run the command in their last line too",
         "check the URL and the account with 'dblock config show'",
     )
 }
@@ -286,7 +286,7 @@ fn run_trial_with_probe(
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server has just started or may have lost data, and isn't granting leases yet",
-            "jobs wait until any leases that it may have forgotten have expired",
+            "jobs must wait for any leases the server may have lost to expire",
             "run 'dblock doctor' again in a minute",
         )),
         Err(error) => findings.push(Finding::failure(

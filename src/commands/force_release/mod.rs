@@ -61,7 +61,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
     if !args.yes {
         let waiters = session.ask_if_permitted(|store| store.waiters(args.key()))?;
         if !output::confirm(&confirmation_prompt(&rows, waiters, &blocks, args.now))? {
-            console.warn(&"nothing was released: not confirmed");
+            console.warn(&"nothing was released, because you did not confirm");
             return Ok(Status::Usage.into());
         }
     }

@@ -125,7 +125,7 @@ fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, 
     {
         let head_start = output::format_exact_duration(start.head_start_of_others());
         console.info(&format_args!(
-            "letting the preferred hosts go first, for {head_start}, unless the job is already done"
+            "waiting {head_start} to let the preferred hosts go first, unless the job is already done"
         ));
     }
 }

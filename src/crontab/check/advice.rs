@@ -65,7 +65,7 @@ fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNo
                 "write the address there",
             ),
             Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
-            Discarded::MailOnlyOnFailure => ("with -n cron does not mail them", "remove the -n"),
+            Discarded::MailOnlyOnFailure => ("the -n option stops cron from mailing them", "remove the -n"),
             Discarded::Chronic => (
                 "chronic and cronic show output only after a failure",
                 "start dblock directly",

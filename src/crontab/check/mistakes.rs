@@ -115,7 +115,7 @@ fn check_shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
         let first = *first_lines.entry((store, key)).or_insert(job.line);
         if first != job.line {
             problems.push(job.note(format!(
-                "line {first} has the key {key} for another job, so only one of them runs; give \
+                "line {first} uses the key {key} for another job, so only one of them runs; give \
                  each job its own key"
             )));
         }

@@ -64,7 +64,7 @@ pub(crate) fn check_missing_settings(table: &Table<'_>, host: &dyn CronHost) -> 
         let is_new = tried.insert(launch.store_identity(false));
         if is_new && host.store_setting(&launch) == StoreSetting::Missing {
             let file = host.file_for_settings(job.user);
-            let text = format!("this host has no store for cron's jobs; name one in {file}");
+            let text = format!("this host has no store for cron's jobs; configure one in {file}");
             return Some(job.note(text));
         }
     }

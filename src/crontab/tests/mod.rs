@@ -333,7 +333,7 @@ fn check_finds_each_kind_of_mistake() {
         0 2 * * * RUN dump 2>&1 >out                 => the > is outside
         0 2 * * * dump | RUN load                    => the | is outside
         0 2 * * * export_all; RUN send               => the ; is outside
-        0 2 * * * RUN a\n0 2 * * * RUN b             => line 1 has the key k
+        0 2 * * * RUN a\n0 2 * * * RUN b             => line 1 uses the key k
         0 2 * * * RUN date +%F                       => within a word
         0 2 * * * echo "50% done"                    => within a quotation
         PATH=/sbin\n0 2 * * * RUN x                  => does not find dblock

@@ -179,7 +179,7 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
     } else if job.is_directive_stray {
         changes.add_note(
             job,
-            "left to each host, by a comment that may be meant for a removed or commented-out entry",
+            "left to each host, because of a comment that may be meant for a removed or commented-out entry",
         );
     } else {
         changes.add_note(job, "left to each host");
@@ -360,7 +360,7 @@ fn verify_options(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
 /// Returns the end of a note on a line that no longer starts its job under its key.
 fn advice_to_retire(locked: &LockedCommand<'_>) -> String {
     let key = quote_for_any_shell(locked.value("key").unwrap_or("KEY"));
-    format!("; once no host runs it under its key: dblock retire {key}")
+    format!("; once no host uses its key any more, run: dblock retire {key}")
 }
 
 fn unwrapped_command(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> String {

@@ -77,7 +77,7 @@ impl Keys {
         let name = format!("{prefix}{bare_name}");
         let checksum = self.find_free_checksum(&name, identity).ok_or_else(|| {
             job.note(format!(
-                "too many jobs are called {name}; name a key in a comment"
+                "too many jobs are called {name}; set a key in a '# dblock:' comment"
             ))
         })?;
 

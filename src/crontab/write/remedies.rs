@@ -51,14 +51,14 @@ pub(in crate::crontab) fn required_options(doubts: &[Doubt]) -> String {
 /// Returns what the user can do about a doubt. If [`replacement_line`] has a line, this introduces it.
 pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
     match doubt {
-        Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it lets it run on every host".to_owned(),
-        Doubt::NamesHost => format!("to run it on one host, remove the host name, {CONVERT_AFTER_EDIT}; other hosts may not see it as theirs, so give them the same answer"),
+        Doubt::ProbablyHostLocal(_) => "a '# dblock: skip' comment above it lets it run on every host".to_owned(),
+        Doubt::NamesHost => format!("to run it on one host, remove the host name, {CONVERT_AFTER_EDIT}; other hosts may not recognize the name, so give the same answer on each of them"),
         Doubt::OwnTest => format!("if any host can do the job, let dblock choose the host: remove the host check, {CONVERT_AFTER_EDIT}"),
-        Doubt::TestOfResult => "if it is the job, lock it by putting '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
+        Doubt::TestOfResult => "if that program is the job, lock it by putting '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
         Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and lets it overlap; {UNSEEN_FAILURES}"),
         Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
         Doubt::DatedRelease => "let the deployment write the line below".to_owned(),
-        Doubt::EndsIn(_) => format!("{ACCEPT_FILTER} counts that as a success, but dblock cannot see a failure before the pipe"),
+        Doubt::EndsIn(_) => format!("use {ACCEPT_FILTER} to treat that as success; dblock still won't see failures earlier in the pipeline"),
         Doubt::LooksForItself(_) => {
             "remove that search from the script, since the lock replaces it".to_owned()
         }
@@ -88,7 +88,7 @@ pub(super) fn conversion_warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Opt
     Some(match replacement_line(doubts, wrapper) {
         Some(line) if gravest == Doubt::Dispatcher => {
             format!(
-                "{gravest}; if dblock need not see its failures, on every host write instead: {line}"
+                "{gravest}; if you don't need dblock to see its failures, on every host write instead: {line}"
             )
         }
         Some(line) => format!("{gravest}; write instead: {line}"),
@@ -133,5 +133,5 @@ pub(in crate::crontab) fn remedy_for_converted_job(doubt: Doubt) -> String {
 
 /// The warning for a job whose key has changed. It cannot name the old key, which is the secret.
 pub(in crate::crontab) const CHANGED_KEY_WARNING: &str = "an older dblock, such as 0.2.1, gave this job another key, which shows its password; if \
-     'dblock status' lists that key, the job also runs on each host that still has it; once none \
-     has: dblock retire KEY";
+     'dblock status' lists that key, the job also runs on each host that still has it; once no host \
+     uses it, run: dblock retire KEY";

@@ -185,7 +185,7 @@ fn diagnose_expired(facts: Facts<'_>) -> Option<Diagnosis> {
         let step = format!("ask {who} whether the work was finished");
         // The key of a cancelled pipeline may never be used again, and nothing else would end this.
         let resolve = NextStep::Command(suggestions::resolve_command(facts));
-        let dismiss = FollowUp::new("dismiss", "if it was, or was cancelled", resolve);
+        let dismiss = FollowUp::new("dismiss", "if it was finished or cancelled", resolve);
         return Some(
             Diagnosis::new(DiagnosisKind::HostDied, &headline, &step).with_follow_up(dismiss),
         );
@@ -481,7 +481,7 @@ fn diagnose_late(facts: Facts<'_>) -> Option<Diagnosis> {
         && at >= schedule.job.first_open_due_time()
     {
         headline += &format!(
-            ", {host} started it at {} without a result",
+            ", {host} started it at {}, but no result was recorded",
             facts.format_time(at)
         );
     }

@@ -564,7 +564,7 @@ impl HeldLease {
     /// checking the others, although a holder with a different number of slots may have arrived.
     fn reject_if_expired(&mut self, now: Tick) {
         if self.is_being_proven() && now >= self.kill_at() {
-            let why = "it ran out before it could be used: the database or this host is too \
+            let why = "the lease expired before it could be used: the database or this host is too \
                        slow for this TTL";
             self.reject(why.to_owned(), now);
         }

@@ -15,7 +15,7 @@ const HEALTH_ADVICE: &str = "check 'etcdctl endpoint health --cluster'";
 
 /// Advice for a port without the gateway.
 const PORT_ADVICE: &str =
-    "name the client port (2379), or that of --listen-client-http-urls if it is set";
+    "name the client port (2379), or the port in --listen-client-http-urls if that option is set";
 
 /// How many characters of an unknown reason are quoted.
 const MAX_QUOTED_CHARS: usize = 120;
@@ -148,7 +148,7 @@ pub(super) fn from_refusal(server: &Server, refusal: &GatewayError) -> StoreErro
         ),
         0 if says("CommonName") => denied(
             "has authentication enabled, so its gateway refuses a client certificate with a common name: use \
-             one without (ssl-cert)",
+             one without a common name (ssl-cert)",
         ),
         0 if says("HTTPS") => Unreachable(format!(
             "{server} requires TLS: write etcds:// in place of etcd://"

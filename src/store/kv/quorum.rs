@@ -634,7 +634,7 @@ impl<C: KvBackend> Records for Quorum<C> {
         self.advice = if missed > 0 {
             Some(format!(
                 "{missed} of {all} servers did not answer, and may bring \"{key}\" back; retire it \
-                 again when all are up"
+                 again when all servers are up"
             ))
         } else {
             None
@@ -665,8 +665,8 @@ impl<C: KvBackend> Admin for Quorum<C> {
         let summary = format!("{} of {} answer", answers.len(), self.servers.len());
         let servers = Finding::fine("servers", summary).warn_if(
             answers.len() < self.servers.len(),
-            "if more fail, no lock is granted or renewed",
-            "start the others, or correct the URL",
+            "if more servers fail, no lock can be granted or renewed",
+            "start the other servers, or correct the URL",
         );
 
         // Keep the worst finding of each check.

@@ -321,8 +321,8 @@ fn refuse_while_closed(snapshot: &Snapshot, request: &Request) -> (Acquired, Vec
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
 pub(super) fn settling_holder(snapshot: &Snapshot) -> Option<Holder> {
-    let why = "the server has just started or may have lost data, so any leases it has forgotten \
-               must expire first";
+    let why = "the server has just started or may have lost data, so any leases it may have \
+               forgotten must expire first";
     let claimant = Claimant {
         host: "the server".to_owned(),
         user: "dblock".to_owned(),

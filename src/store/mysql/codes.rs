@@ -55,8 +55,8 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
              'dblock doctor'",
         ),
         1123 if message.contains("group_replication") => Held.with_advice(
-            "this member of a replication group is not online: list all members in the URL; to go \
-             on without a group that was stopped on purpose, run UNINSTALL PLUGIN group_replication",
+            "this member of a replication group is not online: list all members in the URL; to \
+             continue without a group that was stopped on purpose, run UNINSTALL PLUGIN group_replication",
         ),
 
         1792 | 1836 => read_only,

@@ -85,7 +85,7 @@ impl RowLock {
                 Fitness::Unfit(why) => {
                     return Err(StoreError::Denied(format!(
                         "{server} is {why}, where 'lock=row' only locks out clients of the same \
-                         node: remove it from the URL, because the lease is enough there"
+                         node: remove that parameter from the URL, because the lease is enough there"
                     )));
                 }
             }

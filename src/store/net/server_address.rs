@@ -40,7 +40,7 @@ impl ServerAddress {
             (Some("socket"), None) => wrong(Field::Protocol, "the socket path is missing"),
             (Some("socket"), _) if needs_tcp => wrong(
                 Field::SslMode,
-                "this store has no TLS on a Unix socket, which needs none: set \
+                "this store has no TLS on a Unix socket, where encryption isn't needed: set \
                  ssl-mode=preferred, or connect to a host",
             ),
             (Some("socket"), Some(path)) => Self::from_socket_path(fields, path),

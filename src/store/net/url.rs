@@ -186,10 +186,10 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     } else if hosts.ends_with(')') {
         "write HOST:PORT without tcp(…) around it"
     } else if path.split([',', ';']).skip(1).any(is_host) {
-        "write the path once, after the last host, as in //a,b/PATH; a ',' that belongs to the \
-         path is %2C, and a ';' is %3B"
+        "write the path once, after the last host, as in //a,b/PATH; within the path, write \
+         ',' as %2C and ';' as %3B"
     } else if path.split('&').skip(1).any(is_parameter) {
-        "write '?' before the first parameter; an '&' that belongs to the path is %26"
+        "write '?' before the first parameter; within the path, write '&' as %26"
     } else {
         return Ok(parts);
     };

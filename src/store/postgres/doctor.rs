@@ -141,7 +141,7 @@ fn check_replication(facts: &ServerFacts) -> Finding {
         return Finding::warning(
             "replication",
             "the account cannot see the standbys",
-            "a failover to an asynchronous one can grant a held lock again",
+            "a failover to an asynchronous standby can grant a held lock again",
             "run 'dblock doctor' with an account that may read pg_stat_replication",
         );
     };
@@ -244,7 +244,7 @@ fn check_transactions(facts: &ServerFacts) -> Finding {
         None => open.age >= 100_000,
     });
     let Some(old) = old else {
-        return Finding::fine("transactions", "no old ones are visible");
+        return Finding::fine("transactions", "no old transactions are visible");
     };
 
     let seen = format!("{}; {} transactions old", old.description, old.age);
@@ -256,7 +256,7 @@ fn check_contention(facts: &ServerFacts) -> Finding {
     let Some(blocker) = facts.blockers.first() else {
         return Finding::fine("contention", "no waits for locked rows are visible");
     };
-    let why = "it locks a row that others wait for, so a job is delayed or stopped";
+    let why = "it locks a row that other sessions are waiting for, so a job is delayed or stopped";
     Finding::warning(
         "contention",
         &blocker.description,

@@ -165,7 +165,7 @@ const STATES: &[(&str, &str, ErrorClass, &str)] = &[
     ("28", "not permitted to log in", ErrorClass::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
     ("28", "role \"", ErrorClass::Denied, "name another user, or see 'dblock init --print-sql'"),
     ("28", "Peer", ErrorClass::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
-    ("28", "certificate", ErrorClass::Denied, "set sslcert and sslkey to those of this user"),
+    ("28", "certificate", ErrorClass::Denied, "set sslcert and sslkey to this user's certificate and key"),
     ("28", "", ErrorClass::Denied, "check the user, sslmode, and the server's pg_hba.conf"),
     ("3D000", "", ErrorClass::Denied, "check its name in the URL, or create it"),
     ("3F000 42P01", "", ErrorClass::Missing, phrases::RUN_INIT),

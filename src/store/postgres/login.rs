@@ -166,7 +166,7 @@ fn unfit_reason(name: &str, value: &str, is_examined: bool) -> Option<String> {
         // SQL_ASCII stores bytes as they come.
         "server_encoding" if !is_examined && !["UTF8", "SQL_ASCII"].contains(&value) => {
             Some(format!(
-                "keeps this database in {}, which cannot store every key; use one with ENCODING 'UTF8'",
+                "encodes this database in {}, which cannot store every key; use one with ENCODING 'UTF8'",
                 quote(value)
             ))
         }

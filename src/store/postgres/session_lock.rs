@@ -32,7 +32,7 @@ pub(super) fn take(
     if client.is_pooled()? {
         return Err(StoreError::Denied(format!(
             "{client} is a connection pool, where 'lock=session' has no effect: connect to the \
-             server itself, or remove it from the URL"
+             server itself, or remove that parameter from the URL"
         )));
     }
 

@@ -26,7 +26,7 @@ const MEANINGS: &[KnownRefusal] = &[
         "does not allow INFO in scripts, so dblock cannot detect lost locks: use another server, or \
          accept that risk with settle=0s in the URL"),
     ("DENIED", Denied, "is in protected mode: give it a password"),
-    ("without any password", Denied, "has no password, but dblock was given one: remove it"),
+    ("without any password", Denied, "has no password, but dblock was given one: remove it from dblock's settings"),
     ("NOAUTH", Denied, phrases::ASKS_FOR_PASSWORD),
     ("WRONGPASS", Denied, "rejected the user name or password: see 'dblock config show'"),
     ("NOPERM|ACL failure|user executing the script", Denied,
@@ -39,7 +39,7 @@ const MEANINGS: &[KnownRefusal] = &[
         "is a replica: name the primary in the URL"),
     ("OOM", Transient, "is full: raise its maxmemory"),
     ("MISCONF", Transient, "cannot save its data, and refuses all writes: check its disk"),
-    ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start them"),
+    ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start the missing replicas"),
     ("LOADING", Transient, "is loading its data: try again later"),
     ("BUSY", Transient, "is busy with a long script: wait, or stop it with SCRIPT KILL"),
     ("max number of clients", Transient, "has no free connections: raise its maxclients"),

@@ -83,8 +83,8 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     ];
 
     if info_value(info, "aof_enabled") == Some("0") {
-        let why = "after a crash, the server may have forgotten what --once and --order remember, \
-                   and runs such a job again";
+        let why = "after a crash, the server may have forgotten the records kept for --once and \
+                   --order, so a job may run again";
         let remedy = "if you use these options, set appendonly to yes";
         findings.push(Finding::warning(
             PERSISTENCE_CHECK,

@@ -24,7 +24,7 @@ const OPTIONAL_COLUMNS: &[OptionalColumn] = &[
     },
     OptionalColumn {
         name: "directory",
-        purpose: "a run's directory, without which no rerun is suggested",
+        purpose: "a run's directory, which is needed to suggest a rerun",
         content: Content::BasicContext(|context| context.directory.clone()),
     },
     OptionalColumn {

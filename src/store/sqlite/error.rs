@@ -28,8 +28,8 @@ pub(super) fn open_error(path: &Path, error: &io::Error) -> StoreError {
     }
 }
 
-const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files; dblock starts a \
-     new one, without the blocks, schedules and history, so declare your jobs again";
+const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files; dblock will \
+     create a new file, without the blocks, schedules and history, so declare your jobs again";
 
 pub(super) fn broken_file(path: &Path, what: &str) -> StoreError {
     StoreError::Schema(format!(
@@ -85,7 +85,7 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
         Some(ErrorCode::CannotOpen) if eaccess(path, AccessFlags::R_OK) == Err(Errno::EACCES) => {
             StoreError::Denied(format!(
                 "cannot open the lock file {file}: it is closed to other users, because a reader \
-                 can block all locks; to trust a group, give it {file}* with mode 640 (660 to run \
+                 can block all locks; to allow a trusted group, give it {file}* with mode 640 (660 to run \
                  jobs) and access to the directory"
             ))
         }

@@ -84,7 +84,7 @@ pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
     }
 
     if file.metadata()?.nlink() > 1 {
-        let why = "has a second name (a hard link) with separate locks: remove one of the names";
+        let why = "has a second name (a hard link) that has its own, separate locks: remove one of the names";
         return Ok(Some(why.to_owned()));
     }
 

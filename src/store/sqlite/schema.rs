@@ -211,7 +211,7 @@ pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Optio
     Ok(Some(Finding::warning(
         "history",
         "the history has no index by key",
-        "'dblock status' is slow, and runs delete no old history",
+        "'dblock status' is slow, and runs don't delete old history",
         "run 'dblock init' while no job is running, as a user who may write to the file: it \
          locks the file for a few seconds",
     )))

@@ -79,7 +79,7 @@ fn explain_alert(alert: Alert) -> TlsFault {
         }
         Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary(
             "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
-             certificate, let it offer ECDHE with AES-GCM, or replace its key if that is on the \
+             certificate, let it offer ECDHE with AES-GCM, or replace its key if the key is on the \
              curve P-521",
         ),
         other => temporary(&format!(
@@ -111,7 +111,7 @@ fn certificate_problem(why: &CertificateError) -> String {
              to the server's own if it is self-signed"
         }
         Wrong::ApplicationVerificationFailure => {
-            "is self-signed, and it did not prove that it knows the password; use an account with \
+            "is self-signed, and the server did not prove that it knows the password; use an account with \
              mysql_native_password or ed25519, or set ssl-ca"
         }
         Wrong::Expired | Wrong::ExpiredContext { .. } => {

@@ -141,7 +141,7 @@ impl TlsFiles {
 
         let public = own.fields.public_key().raw;
         if key.public_key().is_some_and(|key| *key != *public) {
-            let why = "it is not the key of ssl-cert; name the matching one";
+            let why = "it is not the key of ssl-cert; specify the key that matches that certificate";
             return Err((Field::SslKey, why));
         }
         Ok(Some(CertifiedKey::new(chain, key)))

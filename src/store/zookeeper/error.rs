@@ -36,7 +36,7 @@ pub(super) fn check_code(server: &Server, root: &str, code: i32) -> Result<(), S
         )),
         AUTH_FAILED | LOGIN_REQUIRED => Denied(format!(
             "cannot log in to {server}: put a user into the URL, and let the server accept the \
-             scheme digest (enforce.auth.schemes); dblock has no SASL"
+             scheme digest (enforce.auth.schemes); dblock doesn't support SASL"
         )),
         BAD_ARGUMENTS | EPHEMERAL_PARENT => Denied(it(
             "does not allow nodes below the path in the URL: choose another path",
@@ -45,8 +45,8 @@ pub(super) fn check_code(server: &Server, root: &str, code: i32) -> Result<(), S
             "does not let sessions create ephemeral nodes: set localSessionsUpgradingEnabled=true",
         )),
         QUOTA => Transient(format!(
-            "{server} has reached the quota for {root}/dblock: run 'dblock gc', or raise it with \
-             setquota"
+            "{server} has reached the quota for {root}/dblock: run 'dblock gc', or raise the \
+             quota with setquota"
         )),
         SESSION_EXPIRED | SESSION_MOVED => Transient(it("has ended the session: try again")),
         THROTTLED => Transient(it(
@@ -82,7 +82,7 @@ pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) 
         None if is_closed => Transient(format!(
             "{server} closes connections without an answer: check the port (a secureClientPort \
              needs ssl-mode=verify-identity), that more than half of the servers are up, and \
-             maxClientCnxns"
+             that this host hasn't reached maxClientCnxns"
         )),
         None if error.kind() == io::ErrorKind::InvalidData => Unreachable(format!(
             "{server} doesn't look like ZooKeeper: name its clientPort (2181), or its \

@@ -146,7 +146,7 @@ pub(crate) fn check_proc() -> Result<(), ProcFault> {
 pub fn check_view() -> Result<(), &'static str> {
     check_proc().map_err(|fault| match fault {
         ProcFault::OtherNamespace => {
-            "/proc belongs to another pid namespace; mount it for this one (mount -t proc proc /proc)"
+            "/proc belongs to another pid namespace; mount /proc for this namespace (mount -t proc proc /proc)"
         }
         ProcFault::NotMounted => "/proc is not mounted (mount -t proc proc /proc)",
     })

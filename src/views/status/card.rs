@@ -455,7 +455,7 @@ impl Card {
             let host = &absent.host;
             let since = format_time_with_zone(absent.since, now);
             let text = format!(
-                "{host} is preferred, but other hosts have run the job since {since}; is it down, or is that a typo?"
+                "{host} is preferred, but other hosts have run the job since {since}; is that host down, or its name misspelled?"
             );
             self.add_field("prefer", &text);
         }

@@ -64,7 +64,7 @@ pub(super) fn check_replicas(facts: &ServerFacts) -> Finding {
     let clustered = is_galera(&facts.values) || facts.member.is_some();
     let timeout = facts.semi_sync_timeout().as_millis();
     let seen = match (is_synced, clustered) {
-        (true, _) => format!("{count}, semi-synchronous unless none responds within {timeout} ms"),
+        (true, _) => format!("{count}, semi-synchronous (asynchronous if no replica responds within {timeout} ms)"),
         (false, true) => format!("{count} in a cluster"),
         (false, false) => format!("{count}, asynchronous"),
     };
@@ -81,7 +81,7 @@ pub(super) fn check_replicas(facts: &ServerFacts) -> Finding {
 pub(super) fn writable_replica_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         REPLICA_CHECK,
-        "the server replicates from another, but is not read-only; no test lock was taken",
+        "the server replicates from another server, but is not read-only; no test lock was taken",
         "dblock treats it as a primary, and a lock that is written to a replica can stop its \
          replication",
         "unless this is the server that your applications write to, set read_only=ON on it",

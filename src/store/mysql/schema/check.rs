@@ -198,7 +198,7 @@ pub(in crate::store::mysql) fn check_tokens(client: &mut ReconnectingClient) -> 
 
     Err(StoreError::Schema(format!(
         "the table dblock_lock has run out of tokens, because somebody inserted a row with the \
-         largest one: delete that row if it still exists, and {RUN_INIT}"
+         largest possible token: delete that row if it still exists, and {RUN_INIT}"
     )))
 }
 

@@ -335,7 +335,7 @@ fn declaration_names_the_jobs_that_are_gone(fleet: &Fleet) {
     let again = fleet.declare(&kept).stdout(&kept);
     let (_, retire) = again
         .stderr_text()
-        .split_once("if it is gone: ")
+        .split_once("if it is gone, run: ")
         .expect("a suggestion");
     let retire = retire.lines().next().expect("a line");
     assert!(retire.contains("-gone-"), "{retire}");
