@@ -29,7 +29,11 @@ pub(crate) trait Effects {
     }
     /// A report without notifications makes no message.
     fn deliver(&mut self, report: &AlertReport<'_>) -> Result<(), Error>;
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error>;
+    fn amend_rows(
+        &mut self,
+        key: &Key,
+        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<(), Error>;
     /// Like `amend`, for a rule that uses only these slots.
     fn amend_slots(
         &mut self,
@@ -37,13 +41,13 @@ pub(crate) trait Effects {
         _slots: &[u16],
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<(), Error> {
-        self.amend(key, rule)
+        self.amend_rows(key, rule)
     }
     /// Returns whether the file could be written.
     fn save_memory(&mut self, memory: &HostMemory) -> bool;
     fn set_outage_mark(&mut self, since: Option<HostTime>);
     fn unlock(&mut self) {}
-    fn warn_of_repetition(&mut self, _write_error: &Error) {}
+    fn warn_of_repeated_alerts(&mut self, _write_error: &Error) {}
 }
 
 impl Round {
@@ -106,7 +110,7 @@ impl Round {
             {
                 is_recording = false;
                 if has_sent {
-                    io.warn_of_repetition(&error);
+                    io.warn_of_repeated_alerts(&error);
                 }
             }
         }
@@ -182,21 +186,21 @@ impl Round {
     ) -> Result<(), Error> {
         let key = &update.key;
         if update.has_suspicion() {
-            io.amend(key, &|rows, now| {
+            io.amend_rows(key, &|rows, now| {
                 records::mark_suspicion_notified(rows, &self.recipient, now)
             })?;
         }
         if let Some(last) = update.last_restart {
-            io.amend(key, &|rows, now| {
+            io.amend_rows(key, &|rows, now| {
                 records::mark_restarts_notified(rows, &self.recipient, last, now)
             })?;
         }
         if update.has_unnoted_block {
-            io.amend(key, &schedule::note_block)?;
+            io.amend_rows(key, &schedule::note_block)?;
         }
         // This takes the miss off the list of `status`.
         if let Some(last) = update.last_miss {
-            io.amend(key, &|rows, now| {
+            io.amend_rows(key, &|rows, now| {
                 records::mark_gap_notified(rows, last, now)
             })?;
         }

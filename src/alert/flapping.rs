@@ -32,7 +32,7 @@ pub(super) fn note_trouble(entry: &mut LedgerEntry, facts: Facts<'_>, at: StoreT
 }
 
 pub(super) fn is_flapping(entry: &LedgerEntry) -> bool {
-    !entry.stability_needed().is_zero()
+    !entry.required_stable_time().is_zero()
 }
 
 pub(super) fn stable_for(entry: &LedgerEntry, now: StoreTime) -> Duration {
@@ -42,7 +42,7 @@ pub(super) fn stable_for(entry: &LedgerEntry, now: StoreTime) -> Duration {
 /// Returns whether the job has been well for long enough. That is always true if it is not
 /// flapping.
 pub(super) fn is_stable(entry: &LedgerEntry, now: StoreTime) -> bool {
-    stable_for(entry, now) >= entry.stability_needed()
+    stable_for(entry, now) >= entry.required_stable_time()
 }
 
 /// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any
@@ -59,7 +59,7 @@ pub(super) fn is_alternating_kind(
 }
 
 pub(super) fn describe(entry: &LedgerEntry) -> String {
-    let needed = format_duration(entry.stability_needed());
+    let needed = format_duration(entry.required_stable_time());
     format!(
         "the problem comes and goes, so it is considered over only after {needed} without a recurrence"
     )

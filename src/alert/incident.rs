@@ -31,18 +31,18 @@ impl Incident<'_> {
     pub(super) fn advance(&mut self, condition: KeyCondition, has_new_gap: bool) {
         match condition {
             KeyCondition::Undecided => {}
-            KeyCondition::Firing(alert) => self.follow_trouble(alert),
-            KeyCondition::Restored(alert) => self.follow_restore(alert),
-            KeyCondition::Paused(alert) => self.follow_maintenance(alert),
-            KeyCondition::Running => self.follow_recovery(true, has_new_gap),
-            KeyCondition::Well => self.follow_recovery(false, has_new_gap),
+            KeyCondition::Firing(alert) => self.handle_trouble(alert),
+            KeyCondition::Restored(alert) => self.handle_restore(alert),
+            KeyCondition::Paused(alert) => self.handle_maintenance(alert),
+            KeyCondition::Running => self.handle_recovery(true, has_new_gap),
+            KeyCondition::Well => self.handle_recovery(false, has_new_gap),
         }
     }
 
     /// Trouble is sent when it begins, gets worse or changes its kind.
-    fn follow_trouble(&mut self, mut new: Alert) {
+    fn handle_trouble(&mut self, mut new: Alert) {
         let sent = Sent::from_entry(&self.entry);
-        // `follow_restore` omits this, because a restored ledger may have an incident that ended
+        // `handle_restore` omits this, because a restored ledger may have an incident that ended
         // long ago.
         legacy::keep_critical(sent, &mut new);
         self.note_trouble(&mut new);
@@ -63,7 +63,7 @@ impl Incident<'_> {
     }
 
     /// A restore is sent once, whichever diagnoses it causes.
-    fn follow_restore(&mut self, mut new: Alert) {
+    fn handle_restore(&mut self, mut new: Alert) {
         self.note_trouble(&mut new);
 
         let is_known = matches!(Sent::from_entry(&self.entry), Sent::Restore(_))
@@ -76,7 +76,7 @@ impl Incident<'_> {
     }
 
     /// Maintenance gets no reminders, and does not count as flapping. But it hides no failure.
-    fn follow_maintenance(&mut self, new: Alert) {
+    fn handle_maintenance(&mut self, new: Alert) {
         let sent = Sent::from_entry(&self.entry);
         if new.is_critical() {
             if !sent.is_critical() {
@@ -103,7 +103,7 @@ impl Incident<'_> {
     }
 
     /// The key has no trouble now, so its incident may be over.
-    fn follow_recovery(&mut self, is_running: bool, has_new_gap: bool) {
+    fn handle_recovery(&mut self, is_running: bool, has_new_gap: bool) {
         let sent = Sent::from_entry(&self.entry);
 
         // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
@@ -225,7 +225,10 @@ impl Incident<'_> {
 
     fn send(&mut self, notification: fn(Alert) -> Notification, mut alert: Alert) {
         alert.command = self.facts.command_for(alert.kind());
-        alert.next_due = self.facts.schedule.map(|state| state.job.coming_due_time());
+        alert.next_due = self
+            .facts
+            .schedule
+            .map(|state| state.job.next_future_due_time());
         self.record_sent(&alert);
         self.notifications.push(notification(alert));
     }
@@ -252,7 +255,7 @@ impl Incident<'_> {
 
     /// The job is well, but not yet for long enough. A flapping one still gets its reminders.
     fn keep_open(&mut self) {
-        let stable_since = self.entry.note_stable(self.now);
+        let stable_since = self.entry.begin_or_keep_stable_time(self.now);
         let (kind, is_warning) = match Sent::from_entry(&self.entry) {
             Sent::Firing(Some(kind)) => (kind, false),
             Sent::Warning(Some(kind)) | Sent::Restore(Some(kind)) => (kind, true),
@@ -271,7 +274,7 @@ impl Incident<'_> {
     }
 
     fn recover(&mut self) {
-        self.entry.note_stable(self.now);
+        self.entry.begin_or_keep_stable_time(self.now);
         if let Some((trouble, _)) = self.entry.last_sent() {
             self.send_recovery(trouble.to_owned());
         }

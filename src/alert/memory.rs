@@ -159,7 +159,7 @@ impl HostMemory {
     }
 
     /// Returns how far back to look for failures that the recipient does not know of.
-    pub(super) fn unreported_time(&self, now: StoreTime) -> Duration {
+    pub(super) fn failure_lookback(&self, now: StoreTime) -> Duration {
         match self.last_report {
             Some(reported) if reported <= now => now.since(reported) + HISTORY_DELAY_MAX,
             // The store's clock may have been set back.
@@ -181,7 +181,7 @@ impl HostMemory {
                 .values()
                 .filter_map(|seen| seen.restore_noticed);
             let noticed = by_services.chain(self.last_restore()).max();
-            return noticed.map(Restore::seen_elsewhere);
+            return noticed.map(Restore::noticed_by_other_host);
         }
 
         if let Some(seen) = self.successes.get(facts.key.as_str())
@@ -190,11 +190,11 @@ impl HostMemory {
             return Some(restore);
         }
         if let Some((_, SentAs::Restore(noticed))) = entry.last_sent() {
-            return Some(Restore::seen_elsewhere(noticed));
+            return Some(Restore::noticed_by_other_host(noticed));
         }
         // A job without a schedule has no success to lose, so only other jobs can reveal a restore.
         if facts.schedule.is_none() {
-            return self.last_restore().map(Restore::seen_elsewhere);
+            return self.last_restore().map(Restore::noticed_by_other_host);
         }
         None
     }

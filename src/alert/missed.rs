@@ -81,7 +81,7 @@ impl NewGap {
                     .push(Notification::Missed(Alert::for_maintenance(diagnosis)));
             }
             MissKind::Lost if is_alone && !self.is_worth_a_message(incident) => return None,
-            MissKind::Lost => self.notify_lost(diagnosis, incident),
+            MissKind::Lost => self.notify_of_lost_due_times(diagnosis, incident),
         }
 
         incident
@@ -90,14 +90,14 @@ impl NewGap {
         Some(self.missed.last)
     }
 
-    fn notify_lost(&self, diagnosis: Diagnosis, incident: &mut Incident<'_>) {
+    fn notify_of_lost_due_times(&self, diagnosis: Diagnosis, incident: &mut Incident<'_>) {
         let is_open = incident.entry.open_incident().is_some();
         let mut diagnosis = self.with_cause(diagnosis, incident);
 
         incident.entry.note_kind_sent(DiagnosisKind::Missed.name());
         if !is_open {
             incident.entry.set_sent_at(incident.now);
-            incident.entry.note_stable(self.ended);
+            incident.entry.begin_or_keep_stable_time(self.ended);
             if !flapping::is_stable(&incident.entry, incident.now) {
                 diagnosis.headline += "; while this continues, you will get a summary once a day";
             }

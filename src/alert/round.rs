@@ -137,7 +137,7 @@ impl Round {
     pub(crate) fn keys_to_read(&self, stored: &StoredLedger) -> (Vec<Key>, Duration) {
         let known = stored.ledger.entries().into_keys();
         let keys = known.chain(self.memory.incidents.forgotten_keys());
-        (keys.collect(), self.memory.unreported_time(stored.now))
+        (keys.collect(), self.memory.failure_lookback(stored.now))
     }
 
     /// Returns the keys whose runs have to be read in full after an outage. An overview stops at a key's

@@ -271,7 +271,7 @@ impl Fleet {
     fn check(&self) -> (Level, Option<AlertSeverity>) {
         let overview = self.overview();
         let mut result = CheckResult::default();
-        result.add_rows(&overview, None);
+        result.add_lease_warnings(&overview, None);
         result.add_troubles(&overview, None);
         (result.level(), severity_of(&overview, &key()))
     }

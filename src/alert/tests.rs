@@ -257,9 +257,9 @@ fn earlier_versions_cannot_end_the_alert_for_a_due_time_left_open_by_resolve() {
     let mut recipient = Recipient::default();
     assert_eq!(recipient.after(5, OVERDUE), "NOT TRIED Critical");
     for _ in 0..2 {
-        assert!(!recipient.entry.stability_needed().is_zero());
+        assert!(!recipient.entry.required_stable_time().is_zero());
         // This is all that version 0.2.2 does then.
-        recipient.entry.note_stable(StoreTime::EPOCH);
+        recipient.entry.begin_or_keep_stable_time(StoreTime::EPOCH);
         assert_eq!(recipient.after(5, OVERDUE), "");
         assert_eq!(recipient.entry.stable_since(), None);
     }
@@ -348,7 +348,7 @@ impl Effects for Host {
         Ok(())
     }
 
-    fn amend(&mut self, _: &Key, _: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
+    fn amend_rows(&mut self, _: &Key, _: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
         anyhow::ensure!(!self.is_read_only, "the store is read-only");
         Ok(())
     }

@@ -37,7 +37,7 @@ pub(super) fn add_notifications(update: &mut KeyUpdate, facts: Facts<'_>) {
 /// Returns the history query that shows whether another command's success hides a lost due time, or
 /// `None` if there is nothing to check.
 pub(super) fn history_query(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Query> {
-    let from = unexplained_since(facts, entry)?;
+    let from = covered_by_unscheduled_runs_since(facts, entry)?;
     Some(Query {
         since: Some(facts.schedule?.job.now.since(from)),
         limit: RUNS_MAX,
@@ -47,15 +47,15 @@ pub(super) fn history_query(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Que
 
 /// Returns the moment after which due times have had only successes without `--every`, if a warning about
 /// them would be the first in a day.
-fn unexplained_since(facts: Facts<'_>, entry: &LedgerEntry) -> Option<StoreTime> {
+fn covered_by_unscheduled_runs_since(facts: Facts<'_>, entry: &LedgerEntry) -> Option<StoreTime> {
     let schedule = facts.schedule?;
     if !schedule.job.has_known_command() {
         return None;
     }
 
     let last_sent = entry.last_unserved_due().unwrap_or_default();
-    let from = schedule.accounted_until()?.max(last_sent);
-    let last_due = schedule.due_times_covered_after(from)?.last;
+    let from = schedule.due_times_accounted_until()?.max(last_sent);
+    let last_due = schedule.due_times_hidden_by_last_success(from)?.last;
     if last_due.since(last_sent) < SHORTEST_DAY || !is_recent(last_due, schedule) {
         return None;
     }
@@ -94,8 +94,8 @@ fn due_covered_by_other_command(
         served = runs.first();
     }
     let served_at = served.and_then(Entry::end_time).unwrap_or_default();
-    let from = unexplained_since(facts, entry)?.max(served_at);
-    let missed = schedule.due_times_covered_after(from)?;
+    let from = covered_by_unscheduled_runs_since(facts, entry)?.max(served_at);
+    let missed = schedule.due_times_hidden_by_last_success(from)?;
 
     let headline = format!(
         "the job itself had no success {}; another command has succeeded under its key: {}",

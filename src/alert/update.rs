@@ -35,7 +35,7 @@ pub(super) fn updates_for(
     keys.extend(&forgotten);
 
     let mut updates = Vec::new();
-    for key in keys.into_iter().filter(|key| is_job(key)) {
+    for key in keys.into_iter().filter(|key| is_job_key(key)) {
         let facts = overview.facts(key);
         let stored = known.get(key).cloned().unwrap_or_default();
         let mut before = memory.incidents.reopen_if_forgotten(facts, stored);
@@ -96,7 +96,7 @@ pub(super) fn advance_incident(
         notifications: Vec::new(),
     };
     // Fake flapping is meant only for version 0.2.2: see below. Here it would delay the recovery.
-    incident.entry.clear_fake_flapping();
+    incident.entry.undo_keep_open_for_old_versions();
     // Forget an old incident before new trouble is compared with it. If a job has recovered at 02:00,
     // and the first round after 14:00 finds it failing, that is a new incident and not flapping.
     incident.forget_if_finished();
@@ -117,7 +117,7 @@ pub(super) fn advance_incident(
     // grace. A host of version 0.2.2 sees a success at 02:10, and would answer with a recovery. It holds
     // that back if the job seems to be flapping.
     if legacy::overlooks_open_due_time(incident.facts) {
-        incident.entry.fake_flapping();
+        incident.entry.keep_open_for_old_versions();
     }
 
     let begun_or_ended = incident
@@ -144,7 +144,7 @@ pub(super) fn advance_incident(
 /// Returns the severity with which a key's trouble would be sent to a new recipient, by a host that
 /// remembers no outage and no restore. Missed due times and restarts are past, and have none.
 pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverity> {
-    if !is_job(key) {
+    if !is_job_key(key) {
         return None;
     }
     KeyCondition::evaluate(overview, key, Causes::default()).severity()
@@ -152,6 +152,6 @@ pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverit
 
 /// Excludes the keys of ledgers. A host that dies during a delivery leaves a lease there, which
 /// would look like a job in trouble.
-fn is_job(key: &Key) -> bool {
+fn is_job_key(key: &Key) -> bool {
     !Ledger::is_key(key)
 }

@@ -132,12 +132,12 @@ const HARMLESS_COMMANDS: &str = "status history metrics check doctor config show
 fn advice_on_unknown_command(word: &str) -> Option<String> {
     let Intent { answer, task, .. } = INTENTS.iter().find(|intent| intent.has_word(word))?;
     Some(match task {
-        Some(task) => with_task_reference(answer, task),
+        Some(task) => with_link_to_task_guide(answer, task),
         None => (*answer).to_owned(),
     })
 }
 
-fn with_task_reference(answer: &str, task: &str) -> String {
+fn with_link_to_task_guide(answer: &str, task: &str) -> String {
     format!("{answer}; see \"{task}\" in {}", guide!("tasks"))
 }
 
@@ -192,7 +192,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "'crontab --install --undo' removes the locks".to_owned()
         }
         (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
-            with_task_reference("let a job fail on purpose", TEST_ALERT)
+            with_link_to_task_guide("let a job fail on purpose", TEST_ALERT)
         }
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()

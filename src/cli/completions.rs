@@ -25,13 +25,13 @@ pub fn completions(shell: Shell) -> String {
             text + &keys.replace("OPTIONS_WITH_VALUE", &options_with_value)
         }
         Shell::Fish => text + include_str!("completions/keys.fish"),
-        Shell::Zsh => with_zsh_keys(&text),
+        Shell::Zsh => with_zsh_key_completion(&text),
         _ => text,
     }
 }
 
 /// Makes clap's script for zsh complete keys with `_dblock_keys`, and adds that function.
-fn with_zsh_keys(script: &str) -> String {
+fn with_zsh_key_completion(script: &str) -> String {
     let mut lines = Vec::new();
     for line in script.split('\n') {
         let is_key = line.contains(":KEY:") || line.contains("::key");

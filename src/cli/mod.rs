@@ -40,7 +40,7 @@ pub use command::command;
 pub(crate) use command::{Invocation, command_for};
 pub use completions::completions;
 pub(crate) use crontab::{CrontabArgs, CrontabFormat};
-pub(crate) use every::{earliest_times, parse_every};
+pub(crate) use every::{parse_every, replace_random_with_earliest};
 pub(crate) use help::is_connection_option;
 pub use help::{connection, first_steps, with_help};
 pub(crate) use lease::AcquireOptions;

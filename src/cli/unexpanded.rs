@@ -23,7 +23,7 @@ pub(crate) struct UnexpandedLine<'a> {
 impl<'a> UnexpandedLine<'a> {
     /// Reads a line that begins with the program. Returns `None` if it has no command, or asks for help.
     pub(crate) fn parse(words: Vec<&'a str>) -> Option<Self> {
-        let dblock = with_any_value_for(words.get(1)?, |_| true).ignore_errors(true);
+        let dblock = definition_accepting_any_value(words.get(1)?, |_| true).ignore_errors(true);
         let matches = dblock.try_get_matches_from(&words).ok()?;
         Some(Self { words, matches })
     }
@@ -43,7 +43,7 @@ impl<'a> UnexpandedLine<'a> {
         StrayWord::find(&self.words, &job, run::definition)
     }
 
-    pub(crate) fn advice_on_months(&self) -> Vec<String> {
+    pub(crate) fn advice_on_month_units(&self) -> Vec<String> {
         advice_on_units(&self.matches, |_, text| advice_on_months(text))
     }
 
@@ -53,7 +53,7 @@ impl<'a> UnexpandedLine<'a> {
         is_unknown: fn(&str) -> bool,
     ) -> Option<clap::Error> {
         let (name, given) = self.matches.subcommand()?;
-        let dblock = with_any_value_for(name, |option| {
+        let dblock = definition_accepting_any_value(name, |option| {
             let Ok(Some(values)) = given.try_get_raw(option.get_id().as_str()) else {
                 return false;
             };
@@ -64,7 +64,7 @@ impl<'a> UnexpandedLine<'a> {
 }
 
 /// Returns the definition for the command of this name, in which the chosen options accept any value.
-fn with_any_value_for(name: &str, is_chosen: impl Fn(&Arg) -> bool) -> Command {
+fn definition_accepting_any_value(name: &str, is_chosen: impl Fn(&Arg) -> bool) -> Command {
     let relax = |option: Arg| {
         if option.get_action().takes_values() && is_chosen(&option) {
             option.value_parser(ValueParser::os_string())

@@ -23,7 +23,7 @@ pub(crate) fn advice_on_units(
         // The name is looked up last, because it takes time to define a command.
         if let Some(text) = typed_value(options, id)
             && let Some(advice) = advise(id, text)
-            && let Some(name) = duration_option(&path, id)
+            && let Some(name) = duration_option_name(&path, id)
         {
             lines.push(format!("--{name} {advice}"));
         }
@@ -36,7 +36,7 @@ fn typed_value<'a>(options: &'a ArgMatches, id: &str) -> Option<&'a str> {
 }
 
 /// Returns the long name of an option, if it takes a duration. `path` has the names of its command.
-fn duration_option(path: &[&str], id: &str) -> Option<String> {
+fn duration_option_name(path: &[&str], id: &str) -> Option<String> {
     let dblock = command_for(path.first()?);
     let mut command = &dblock;
     for name in path {

@@ -356,7 +356,7 @@ impl LeaseThread {
                 self.events.send_call(call);
             }
             let is_confirmed =
-                !machine.is_being_proven() && machine.reject_if_unproven(now).is_none();
+                !machine.needs_confirming_renewal() && machine.reject_if_unconfirmed(now).is_none();
             let is_over = machine.is_over();
             let until = machine.wake_at();
             drop(machine);

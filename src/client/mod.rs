@@ -268,7 +268,7 @@ impl Client {
     ///
     /// [`Error::Store`] on a timeout: the lease may or may not be released.
     pub fn release(&self, grant: &Grant) -> Result<Released, Error> {
-        let mut store = self.store_with(ReplicaReads::Never);
+        let mut store = self.store_with_replica_reads(ReplicaReads::Never);
         Ok(retry::release(&mut *store, grant, self.connect_timeout)?)
     }
 
@@ -279,10 +279,10 @@ impl Client {
     /// first one answers reads, so that a program can monitor locks through replicas.
     #[must_use]
     pub fn store(&self) -> Box<dyn Store> {
-        self.store_with(ReplicaReads::IfAllHostsAnswer)
+        self.store_with_replica_reads(ReplicaReads::IfAllHostsAnswer)
     }
 
-    fn store_with(&self, replica_reads: ReplicaReads) -> Box<dyn Store> {
+    fn store_with_replica_reads(&self, replica_reads: ReplicaReads) -> Box<dyn Store> {
         let limits = Limits {
             history: self.history,
             ..Limits::for_command(self.connect_timeout)
@@ -292,7 +292,7 @@ impl Client {
 
     /// Renews a lease, and returns the request's send time along with the response.
     fn renew_with_send_time(&self, grant: &Grant, ttl: Ttl) -> Result<(Tick, Renewed), Error> {
-        let mut store = self.store_with(ReplicaReads::Never);
+        let mut store = self.store_with_replica_reads(ReplicaReads::Never);
         let renewal = retry::retry_until(self.connect_timeout, |_| {
             let sent = clock::now();
             let answer = store.renew(grant, ttl, Revive::Refused)?;

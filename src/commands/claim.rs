@@ -119,7 +119,7 @@ impl Claim {
         call: Duration,
         connects: ConnectMode,
     ) -> Result<Events, Error> {
-        host::check_for_a_lease()?;
+        host::check_can_hold_lease()?;
         let store = settings.open(Limits {
             connect: settings.connect_timeout,
             call,
@@ -154,7 +154,7 @@ impl Claim {
             ),
             None => (None, None, None),
         };
-        if console.is_watched() && start.is_none() {
+        if console.shows_waiting_to_a_person() && start.is_none() {
             warn_if_shortened(&self.key, settings, console);
         }
 
@@ -171,7 +171,7 @@ impl Claim {
             is_standby: self.is_service,
             announced_holders: Vec::new(),
             is_manual: start.is_some_and(|start| start.trigger.is_manual()),
-            is_watched: console.is_watched(),
+            is_watched: console.shows_waiting_to_a_person(),
             probe: BlockerProbe::new(settings),
             on_outage,
         };
@@ -185,7 +185,7 @@ impl Claim {
             ));
         }
         if let Err(refusal) = &obtained.answer {
-            if let Some(skip) = self.skip_for(refusal) {
+            if let Some(skip) = self.skip_to_record(refusal) {
                 events.send_call(Call::Skip(skip));
             }
             events.close_store();
@@ -224,7 +224,7 @@ impl Claim {
     }
 
     /// Returns the skip that the history counts for a refusal, if any.
-    pub(super) fn skip_for(&self, refusal: &Refusal) -> Option<Skip> {
+    pub(super) fn skip_to_record(&self, refusal: &Refusal) -> Option<Skip> {
         match refusal {
             Refusal::Skipped(reason, rows) if reason.is_final() => Some(Skip {
                 cause: Cause::Done,
@@ -327,7 +327,7 @@ impl WaitingCommand<'_, '_> {
 }
 
 impl AcquireObserver for WaitingCommand<'_, '_> {
-    fn needs_place_at_once(&self) -> bool {
+    fn shows_queue_place_at_once(&self) -> bool {
         self.is_watched
     }
 
@@ -353,7 +353,10 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
 
         let now = clock::now();
         let place_expected_by = machine.holders_seen_at() + ROWS_FRESH_FOR;
-        if machine.is_learning_place() && !machine.holders().is_empty() && now < place_expected_by {
+        if machine.is_awaiting_queue_place()
+            && !machine.holders().is_empty()
+            && now < place_expected_by
+        {
             return Some(place_expected_by);
         }
 

@@ -38,7 +38,7 @@ pub(super) fn show_config(session: Session, args: &ConfigArgs) -> Result<Exit, E
     output::print(&text)?;
 
     // Whether runs trim the history is recorded in the store, and this command does not connect.
-    if settings.as_ref().is_some_and(limits_the_history) && io::stderr().is_terminal() {
+    if settings.as_ref().is_some_and(has_history_retention_limit) && io::stderr().is_terminal() {
         session.console.notice(
             &"if the store was created before version 0.2.1, history-keep is ignored until you \
               run 'dblock init --trim-history'; 'dblock doctor' says if that applies here",
@@ -47,7 +47,7 @@ pub(super) fn show_config(session: Session, args: &ConfigArgs) -> Result<Exit, E
     Ok(Exit::SUCCESS)
 }
 
-fn limits_the_history(settings: &Settings) -> bool {
+fn has_history_retention_limit(settings: &Settings) -> bool {
     let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
     has_history && matches!(settings.history_keep, HistoryKeep::For(keep) if keep != FOREVER)
 }

@@ -63,7 +63,7 @@ impl DailyMail {
 
     /// Decides whether this start reports the problem, and records the time if so. Returns `None` if
     /// the file cannot be written.
-    pub(super) fn claim_role(&self, started: HostTime, period: Duration) -> Option<MailRole> {
+    pub(super) fn claim_mail_role(&self, started: HostTime, period: Duration) -> Option<MailRole> {
         if self.was_sent_today(started, period) {
             return Some(MailRole::StaysSilent);
         }
@@ -79,7 +79,7 @@ impl DailyMail {
 
 /// Prints the error of a command without a schedule, unless cron has mailed it today.
 pub(super) fn warn_once_a_day(mail: Option<&DailyMail>, console: Console, error: &dyn Display) {
-    match mail.and_then(|mail| mail.claim_role(clock::host_time(), Duration::ZERO)) {
+    match mail.and_then(|mail| mail.claim_mail_role(clock::host_time(), Duration::ZERO)) {
         None => console.warn(&format_args!("{error:#}")),
         Some(MailRole::Reports) => console.warn(&format_args!("{error:#}; {REMARK}")),
         Some(MailRole::StaysSilent) => {}

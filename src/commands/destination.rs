@@ -13,8 +13,8 @@ pub(super) fn stdout_screen() -> Option<Screen> {
     Screen::from_stdout(config::wants_colors())
 }
 
-/// Returns the text that [`replace`] would replace. Reading a device or a pipe could block.
-pub(super) fn previous_text(path: &Path) -> Option<String> {
+/// Returns the text that [`replace_atomically`] would replace. Reading a device or a pipe could block.
+pub(super) fn read_existing_file(path: &Path) -> Option<String> {
     let path = expand_home(path);
     if !path.is_file() {
         return None;
@@ -23,7 +23,7 @@ pub(super) fn previous_text(path: &Path) -> Option<String> {
 }
 
 /// Replaces a file atomically. A link stays a link, and a device or a pipe is written to.
-pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
+pub(super) fn replace_atomically(path: &Path, text: &str) -> Result<(), ConfigError> {
     let path = &expand_home(path);
     let written = match fs::metadata(path) {
         Ok(metadata) if !metadata.is_file() => fs::write(path, text),

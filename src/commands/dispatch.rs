@@ -83,7 +83,7 @@ pub(super) fn report_error(error: &Error) -> Exit {
     // `NO_STORE` is the only error whose advice follows a colon.
     let message = match config::advice_for_no_store(&line) {
         Some(advice) => ErrorMessage::new(config::NO_STORE, advice),
-        None => ErrorMessage::from_line(&line, &config::user_input()),
+        None => ErrorMessage::from_line(&line, &config::arguments_and_variables()),
     };
     Console::default().error(&message);
     Exit::of(error)

@@ -17,12 +17,12 @@ pub(super) struct UnfitHost {
     pub remedy: &'static str,
 }
 
-pub(super) fn check_for_a_lease() -> Result<(), UnfitHost> {
-    kernel::check_for_a_lease().map_err(unfit_kernel_error)
+pub(super) fn check_can_hold_lease() -> Result<(), UnfitHost> {
+    kernel::check_lease_syscalls().map_err(unfit_kernel_error)
 }
 
-pub(super) fn check_for_a_job() -> Result<(), Error> {
-    kernel::check_for_a_job().map_err(unfit_kernel_error)?;
+pub(super) fn check_can_run_job() -> Result<(), Error> {
+    kernel::check_job_syscalls().map_err(unfit_kernel_error)?;
     processes::check_proc().map_err(unfit_proc_error)
 }
 

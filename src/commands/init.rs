@@ -17,7 +17,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
-        output::print(&schema(session)?)?;
+        output::print(&schema_sql(session)?)?;
         return Ok(Exit::SUCCESS);
     }
 
@@ -97,7 +97,7 @@ fn report_result(session: &mut Session, state: Initialized) -> Result<(), Config
 }
 
 /// Returns the configured store's schema. If that store has no tables, falls back to any store with tables.
-fn schema(mut session: Session) -> Result<String, ConfigError> {
+fn schema_sql(mut session: Session) -> Result<String, ConfigError> {
     // An administrator may not be allowed to read the jobs' password. It is left out only then, because
     // without it dblock turns to ~/.pgpass and the like, and would warn of files that no job uses.
     if session.settings_if_any().is_err() {

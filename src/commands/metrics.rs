@@ -3,7 +3,7 @@
 use anyhow::Error;
 
 use super::daily_mail::{self, DailyMail};
-use super::destination::{previous_text, replace};
+use super::destination::{read_existing_file, replace_atomically};
 use super::listing::{FormerKeys, Purpose, RowFilter, last_success, read_overview, read_runs};
 use super::session::Session;
 use crate::cli::MetricsArgs;
@@ -20,7 +20,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
         Ok(text) => (text, None),
         // Write the outage to the file. With the last good metrics left in place, no alert would fire.
         Err(error) if is_outage(&error) => {
-            let previous = args.output.as_deref().and_then(previous_text);
+            let previous = args.output.as_deref().and_then(read_existing_file);
             let text = render_outage(&previous.unwrap_or_default(), clock::host_time());
             (text, Some(error))
         }
@@ -28,7 +28,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
     };
 
     let written = match &args.output {
-        Some(path) => replace(path, &text).map_err(Error::from),
+        Some(path) => replace_atomically(path, &text).map_err(Error::from),
         None => output::print(&text).map_err(Error::from),
     };
     let mail = match &args.output {

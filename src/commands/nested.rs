@@ -23,9 +23,9 @@ pub(super) fn enclosing_lease(
     }
 
     let held = match settings {
-        Some(settings) => held_in_store(&candidates, claim, settings)?,
+        Some(settings) => find_enclosing_in_store(&candidates, claim, settings)?,
         // No store is configured, so the command must mean the enclosing job's. Trust the lease files.
-        None => held_by_lease_file(&candidates, claim),
+        None => find_enclosing_by_lease_file(&candidates, claim),
     };
     held.map(|held| held.try_reenter(claim, reentrant))
         .transpose()
@@ -39,7 +39,7 @@ struct EnclosingLease<'a> {
     row: Option<Holder>,
 }
 
-fn held_in_store<'a>(
+fn find_enclosing_in_store<'a>(
     candidates: &'a [Candidate],
     claim: &Claim,
     settings: &Settings,
@@ -56,7 +56,7 @@ fn held_in_store<'a>(
     }))
 }
 
-fn held_by_lease_file<'a>(
+fn find_enclosing_by_lease_file<'a>(
     candidates: &'a [Candidate],
     claim: &Claim,
 ) -> Option<EnclosingLease<'a>> {
@@ -95,7 +95,7 @@ impl EnclosingLease<'_> {
         let covers_claim = self.slots == claim.terms.slots || (self.slots == 1 && wants_shared);
         if !covers_claim {
             let usage = format!("held with --slots {} by the enclosing job", self.slots);
-            return Err(Refused::slots_differ(claim, &usage));
+            return Err(Refused::for_slot_count_mismatch(claim, &usage));
         }
 
         // A second shared lease would queue behind any waiting writer, which waits for the first

@@ -87,7 +87,7 @@ impl Refused {
     }
 
     /// `usage` says who uses the key with how many slots.
-    pub(super) fn slots_differ(claim: &Claim, usage: &str) -> Self {
+    pub(super) fn for_slot_count_mismatch(claim: &Claim, usage: &str) -> Self {
         let key = &claim.key;
         let slots = claim.terms.slots;
         let why = format!(
@@ -97,7 +97,7 @@ impl Refused {
         Self::error(Status::Config, why)
     }
 
-    fn from_mark(mark: &Mark) -> Self {
+    fn from_once_or_order_mark(mark: &Mark) -> Self {
         let (kind, exit) = match mark.kind {
             MarkKind::Done => (RefusalKind::Served, Exit::SUCCESS),
             MarkKind::Started(_) => (RefusalKind::Overtaken, Exit::OVERTAKEN),
@@ -105,7 +105,7 @@ impl Refused {
         Self {
             kind,
             advice: format!("; '{}' resets this", command_for_key("retire", &mark.key)),
-            ..Self::error(exit, output::sentences::explain_mark(mark))
+            ..Self::error(exit, output::sentences::explain_once_or_order_skip(mark))
         }
     }
 
@@ -124,7 +124,7 @@ impl Refused {
                     ..Self::busy(claim, output::explain_busy(key, &rows), rows.first())
                 }
             }
-            Refusal::Marked(mark) => Self::from_mark(&mark),
+            Refusal::Marked(mark) => Self::from_once_or_order_mark(&mark),
             Refusal::SlotsDiffer(rows) => {
                 let usage = match rows.iter().find(|row| row.slots != claim.terms.slots) {
                     Some(row) => format!(
@@ -134,7 +134,7 @@ impl Refused {
                     ),
                     None => "in use with a different number of slots".to_owned(),
                 };
-                Self::slots_differ(claim, &usage)
+                Self::for_slot_count_mismatch(claim, &usage)
             }
             Refusal::Interrupted(sig) => Self {
                 kind: RefusalKind::Interrupted,
@@ -193,7 +193,7 @@ impl Refused {
 
         if !matches!(refused.kind, RefusalKind::Busy) {
             refused.advice = advice_after_fault(key, refused_start, is_outage);
-        } else if let Some(diagnosis) = diagnosis(session, key) {
+        } else if let Some(diagnosis) = read_diagnosis(session, key) {
             // It may quote a note or a command, which must not pass for advice.
             refused.explanation = format!(". {diagnosis}");
             refused.advice = format!("; do now: {}", diagnosis.advice());
@@ -261,16 +261,17 @@ impl Refused {
             RefusalKind::OutOfTries {
                 notifies_cron: false,
             } if console.mailed => console.report_waiting(&line),
-            RefusalKind::OutOfTries { .. } => {
-                console.report_refusal(&ErrorMessage::from_line(&line, &config::user_input()))
-            }
+            RefusalKind::OutOfTries { .. } => console.report_refusal(&ErrorMessage::from_line(
+                &line,
+                &config::arguments_and_variables(),
+            )),
             RefusalKind::Busy | RefusalKind::Overtaken => {
                 console.report_refusal(&ErrorMessage::new(&problem, &self.advice))
             }
             RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
-            RefusalKind::Error | RefusalKind::ErrorAfterHook => {
-                console.error(&ErrorMessage::from_line(&line, &config::user_input()))
-            }
+            RefusalKind::Error | RefusalKind::ErrorAfterHook => console.error(
+                &ErrorMessage::from_line(&line, &config::arguments_and_variables()),
+            ),
             RefusalKind::Served | RefusalKind::Excused => console.report_waiting(&line),
         }
         self.exit
@@ -302,7 +303,7 @@ fn rerun_line(
     details: &RunDetails,
     command: &[OsString],
 ) -> Option<String> {
-    if !config::is_recorded_exactly(command) {
+    if !config::is_command_recorded_unchanged(command) {
         return None;
     }
 
@@ -319,7 +320,7 @@ fn rerun_line(
 
 /// Returns the key's diagnosis from `dblock status`. The extra connection is worthwhile only for a
 /// scheduled run, which has already waited a long time, and whose message cron mails.
-fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
+fn read_diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
     let filter = RowFilter::for_keys(vec![key.clone()]);
     let mut overview = read_overview(&mut session.without_retries().ok()?, &filter).ok()?;
     overview.diagnoses.remove(key)

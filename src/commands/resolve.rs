@@ -141,7 +141,7 @@ fn resolve_one(
     let rule = |rows: &mut Rows, now| {
         schedule::resolve(rows, &by, reason, now).map(|()| Afterwards::from_rows(rows, now))
     };
-    let answers = session.write(|store, _| store::amend(store, key, rule))?;
+    let answers = session.write_and_confirm(|store, _| store::amend(store, key, rule))?;
     // The last answer is that of the last attempt, after any concurrent change.
     if let Some(Err(run)) = answers.last() {
         return Ok(refuse_running(session, run));

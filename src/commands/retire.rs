@@ -24,9 +24,10 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         .is_empty();
     let declared = session.ask_if_permitted(|store| store.declarations(Some(key)))?;
 
-    session.write(|store, _| store.amend(key, &Repeats::retire))?;
+    session.write_and_confirm(|store, _| store.amend(key, &Repeats::prune_for_retirement))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
-    let was_known = session.write(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
+    let was_known =
+        session.write_and_confirm(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
     let connected = session.store()?.take_connected();
     if let Some(advice) = connected.and_then(|connected| connected.advice) {
         console.warn(&format_args!("warning: {advice}"));
@@ -68,7 +69,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         console.info(&text);
     }
 
-    if let Some(gap) = unreported_gap(&declared) {
+    if let Some(gap) = unreported_missed_times(&declared) {
         let times = format_missed_times(gap, clock::host_time());
         console.advise(&format_args!(
             "you will no longer be alerted about its missed runs; most recently, it had no successful run {times}"
@@ -79,7 +80,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 }
 
 /// Returns the last missed due times if no alert has reported them. Retiring deletes them with the schedule.
-fn unreported_gap(declared: &Declarations) -> Option<Missed> {
+fn unreported_missed_times(declared: &Declarations) -> Option<Missed> {
     let gap = declared.schedules.first()?.last_gap()?;
     if gap.is_notified { None } else { Some(gap) }
 }

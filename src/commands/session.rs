@@ -40,7 +40,7 @@ struct OpenStore {
 }
 
 /// Returns the token of a key's last grant, from its rows and its history. Blocks do not count.
-pub(super) fn last_grant<'a>(
+pub(super) fn last_grant_token<'a>(
     rows: impl IntoIterator<Item = &'a Holder>,
     ended: &[Entry],
 ) -> Option<Token> {
@@ -77,7 +77,7 @@ const MAX_SKIP_COUNTERS: u32 = 10_000;
 impl Session {
     pub(super) fn new(invocation: &Invocation, sources: Sources) -> Self {
         let mut session = Self::from_store_args(invocation.store(), sources);
-        session.console.reviews_input = reviews_input(invocation);
+        session.console.reviews_input = is_config_or_doctor(invocation);
         session.need = required_capability(invocation);
         session.replica_reads = replica_reads(invocation);
         session
@@ -207,7 +207,7 @@ impl Session {
 
     /// Like `ask_with_retry_flag`, for a write that later starts rely on, such as a block. It is repeated until
     /// the replicas confirm it. If they never do, the command goes on with a warning.
-    pub(super) fn write<T>(
+    pub(super) fn write_and_confirm<T>(
         &mut self,
         call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
@@ -256,11 +256,11 @@ impl Session {
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
         self.ask(|store| store.logbooks(key))?
             .into_iter()
-            .map(|state| self.with_run_if_overdue(state))
+            .map(|state| self.with_holders_if_overdue(state))
             .collect()
     }
 
-    fn with_run_if_overdue(&mut self, state: ScheduleState) -> Result<ScheduleState, Error> {
+    fn with_holders_if_overdue(&mut self, state: ScheduleState) -> Result<ScheduleState, Error> {
         if !state.job.is_overdue() {
             return Ok(state);
         }
@@ -288,7 +288,10 @@ impl Session {
 
         let reach = skip_counter_lookback(&held, &ended);
         let counters = self.ask(|store| store.skips(&keys, reach, MAX_SKIP_COUNTERS))?;
-        Ok(lock::skipped_in_a_row(&counters, last_grant(&held, &ended)))
+        Ok(lock::skipped_in_a_row(
+            &counters,
+            last_grant_token(&held, &ended),
+        ))
     }
 
     /// Releases a lease. If an attempt's outcome is unknown and the retry finds the row gone, the
@@ -299,7 +302,9 @@ impl Session {
         end: End,
         entry: Option<&Entry>,
     ) -> Result<Released, Error> {
-        self.write(|store, doubtful| retry::attempt_release(store, grant, end, entry, doubtful))
+        self.write_and_confirm(|store, doubtful| {
+            retry::attempt_release(store, grant, end, entry, doubtful)
+        })
     }
 }
 
@@ -320,7 +325,7 @@ fn replica_reads(invocation: &Invocation) -> ReplicaReads {
     }
 }
 
-fn reviews_input(invocation: &Invocation) -> bool {
+fn is_config_or_doctor(invocation: &Invocation) -> bool {
     matches!(invocation, Invocation::Config(_) | Invocation::Doctor(_))
 }
 

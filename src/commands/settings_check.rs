@@ -57,13 +57,15 @@ fn settings_errors(
 
     lines
         .into_iter()
-        .filter_map(|options| conflict(&sources, settings.as_ref(), definition, &options))
+        .filter_map(|options| {
+            find_settings_conflict(&sources, settings.as_ref(), definition, &options)
+        })
         .map(|why| format!("with the defaults in {}: {why}", file.path().display()))
         .collect()
 }
 
 /// Returns why defaults that are valid do not fit each other, the options or the store.
-fn conflict(
+fn find_settings_conflict(
     sources: &Sources,
     settings: Option<&Settings>,
     definition: &Command,

@@ -8,7 +8,7 @@ use crate::store::{Acquired, End, Limits, Renewed, Revive, Store, StoreError};
 use crate::system::clock;
 
 /// Returns the store limits for a trial. The trial's lease is not recorded in the history.
-pub(super) fn limits(settings: &Settings) -> Limits {
+pub(super) fn store_limits(settings: &Settings) -> Limits {
     Limits {
         history: false,
         queue: false,
@@ -37,8 +37,8 @@ const OWN_TTL: Duration = Duration::from_secs(30);
 /// nothing yet, as just after a restart.
 pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     let owner = Owner::generate();
-    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable)?;
-    let ttl = Ttl::new(OWN_TTL).map_err(unavailable)?;
+    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable_error)?;
+    let ttl = Ttl::new(OWN_TTL).map_err(unavailable_error)?;
     let request = Request {
         key,
         slot: 0,
@@ -56,7 +56,7 @@ pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreErr
         Acquired::Granted(grant) => grant,
         Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
         Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
-            return Err(unavailable(
+            return Err(unavailable_error(
                 "the test key is busy, although nobody else uses it",
             ));
         }
@@ -70,7 +70,9 @@ pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreErr
 
     // The first error is the one that names the cause.
     if renewed? != Renewed::Extended {
-        return Err(unavailable("a lease that was just granted is missing"));
+        return Err(unavailable_error(
+            "a lease that was just granted is missing",
+        ));
     }
     released?;
     Ok(Some(Trial {
@@ -80,6 +82,6 @@ pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreErr
     }))
 }
 
-pub(super) fn unavailable(why: impl ToString) -> StoreError {
+pub(super) fn unavailable_error(why: impl ToString) -> StoreError {
     StoreError::Unavailable(why.to_string())
 }

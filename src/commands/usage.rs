@@ -93,7 +93,7 @@ fn suggestion(error: &clap::Error) -> Option<String> {
     similar_names(error, ContextKind::SuggestedSubcommand, "subcommand")
         .or_else(|| similar_names(error, ContextKind::SuggestedArg, "argument"))
         .or_else(|| similar_names(error, ContextKind::SuggestedValue, "value"))
-        .or_else(|| other_tip(error))
+        .or_else(|| tip_from_clap(error))
 }
 
 fn similar_names(error: &clap::Error, kind: ContextKind, noun: &str) -> Option<String> {
@@ -119,7 +119,7 @@ fn similar_names(error: &clap::Error, kind: ContextKind, noun: &str) -> Option<S
     }
 }
 
-fn other_tip(error: &clap::Error) -> Option<String> {
+fn tip_from_clap(error: &clap::Error) -> Option<String> {
     let ContextValue::StyledStrs(tips) = error.get(ContextKind::Suggested)? else {
         return None;
     };

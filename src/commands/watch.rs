@@ -39,7 +39,7 @@ const RUNS_BELOW_CARD: u32 = 50;
 pub(super) fn watch(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let mut session = session.without_retries()?;
     session.redraws = stdout_screen().is_some();
-    if config::has_screen() && is_in_foreground() {
+    if config::terminal_has_control_sequences() && is_in_foreground() {
         run_full_screen(session, filter)
     } else {
         print_repeatedly(session, filter)

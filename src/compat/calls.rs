@@ -110,7 +110,7 @@ impl Reply {
             call::Reply::Acquired(result) => Self::Acquired(result),
             call::Reply::Looked(result) => Self::Looked(result),
             call::Reply::Waited(result) => Self::Waited(result),
-            call::Reply::Queued(result) => Self::Waited(result.map(|step| as_waited(&step))),
+            call::Reply::Queued(result) => Self::Waited(result.map(|step| to_legacy_waited(&step))),
             call::Reply::Renewed(result) => Self::Renewed(result),
             call::Reply::Released(result) => Self::Released(result),
             call::Reply::Unconfirmed(released, _) => Self::Released(Ok(released)),
@@ -126,7 +126,7 @@ impl Reply {
     }
 }
 
-fn as_waited(step: &QueueStep) -> Waited {
+fn to_legacy_waited(step: &QueueStep) -> Waited {
     let (turn, place) = match step {
         QueueStep::Looked { place, .. } => (Turn::Look, *place),
         QueueStep::Pause(_) => (Turn::Far, None),

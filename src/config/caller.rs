@@ -38,13 +38,13 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         pid: std::process::id(),
         user,
         command: masked_command_line(command),
-        note: note.or_else(|| build_url(|name| variable(name)?.into_string().ok())),
+        note: note.or_else(|| ci_build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
 }
 
 /// Returns the page of the CI build that these variables describe.
-fn build_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
+fn ci_build_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
     let url = github_url(&get)
         .or_else(|| get("CI_JOB_URL"))
         .or_else(|| get("BUILDKITE_BUILD_URL"))
@@ -138,7 +138,7 @@ fn names_working_directory(name: &str) -> bool {
 
 /// Returns whether [`claimant`] records a command unchanged: not truncated, not masked, and with
 /// its newlines.
-pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
+pub(crate) fn is_command_recorded_unchanged(command: &[OsString]) -> bool {
     let mut words = Vec::new();
     for word in command {
         let Some(text) = word.to_str() else {
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     fn url_in(variables: &str) -> Option<String> {
-        build_url(|wanted| {
+        ci_build_url(|wanted| {
             let mut pairs = variables.split(' ').filter_map(|word| word.split_once('='));
             Some(pairs.find(|(name, _)| *name == wanted)?.1.to_owned())
         })

@@ -103,7 +103,7 @@ fn check_variable(name: &str, lacks_value: bool) -> Option<String> {
     let uppercase = name.to_ascii_uppercase();
     let suffix = uppercase.strip_prefix("DBLOCK_")?;
 
-    let advice = match meant_variable(suffix) {
+    let advice = match most_similar_variable(suffix) {
         Some(meant) if name != format!("DBLOCK_{meant}") => format!("did you mean DBLOCK_{meant}?"),
         Some("URL" | "CONFIG") if lacks_value => {
             "it is empty; give it a value, or unset it".to_owned()
@@ -115,7 +115,7 @@ fn check_variable(name: &str, lacks_value: bool) -> Option<String> {
 }
 
 /// Returns the variable that has this name or a similar one. Both are without the prefix.
-fn meant_variable(suffix: &str) -> Option<&'static str> {
+fn most_similar_variable(suffix: &str) -> Option<&'static str> {
     match suffix {
         "DSN" | "DB_URL" | "DATABASE_URL" => Some("URL"),
         "PREFERRED" | "PREFERRED_HOST" | "PREFER_HOST" => Some("PREFER"),

@@ -58,14 +58,14 @@ impl Environment {
 
     /// Returns `path` within the directory in a variable. A relative directory is ignored (XDG
     /// Base Directory Specification), because its meaning depends on the current one.
-    pub(super) fn path_within(&self, name: &str, path: &str) -> Option<PathBuf> {
+    pub(super) fn path_under_variable(&self, name: &str, path: &str) -> Option<PathBuf> {
         let directory = Path::new(self.get(name)?);
         directory.is_absolute().then(|| directory.join(path))
     }
 
     /// Returns the home directory, also for a service, which has no `HOME`.
     pub(super) fn home(&self) -> Option<PathBuf> {
-        if let Some(home) = self.path_within("HOME", "") {
+        if let Some(home) = self.path_under_variable("HOME", "") {
             return Some(home);
         }
         let user = User::from_uid(geteuid()).ok()??;
@@ -80,8 +80,8 @@ impl Environment {
 
         let why =
             "--local needs HOME or XDG_STATE_HOME; name a file with --url sqlite:PATH instead";
-        self.path_within("XDG_STATE_HOME", "dblock/locks.db")
-            .or_else(|| self.path_within("HOME", ".local/state/dblock/locks.db"))
+        self.path_under_variable("XDG_STATE_HOME", "dblock/locks.db")
+            .or_else(|| self.path_under_variable("HOME", ".local/state/dblock/locks.db"))
             .ok_or_else(|| ConfigError::Config(why.to_owned()))
     }
 
@@ -171,7 +171,7 @@ pub(crate) fn state_directories() -> Vec<PathBuf> {
     let environment = Environment::from_process();
 
     let mut directories = Vec::new();
-    if let Some(directory) = environment.path_within("XDG_STATE_HOME", "dblock") {
+    if let Some(directory) = environment.path_under_variable("XDG_STATE_HOME", "dblock") {
         directories.push(directory);
     } else if let Some(home) = environment.home() {
         directories.push(home.join(".local/state/dblock"));
@@ -187,16 +187,16 @@ pub(crate) fn search_path() -> Option<OsString> {
 
 /// Returns whether the user wants colours on a terminal: see no-color.org.
 pub(crate) fn wants_colors() -> bool {
-    variable("NO_COLOR").is_none() && has_screen()
+    variable("NO_COLOR").is_none() && terminal_has_control_sequences()
 }
 
 /// Returns whether a terminal understands control sequences: see TERM in environ(7).
-pub(crate) fn has_screen() -> bool {
+pub(crate) fn terminal_has_control_sequences() -> bool {
     variable("TERM").is_some_and(|terminal| terminal != "dumb")
 }
 
 /// Returns the arguments and the variables of this process, any of which an error may quote.
-pub(crate) fn user_input() -> Vec<String> {
+pub(crate) fn arguments_and_variables() -> Vec<String> {
     let values = Environment::from_process()
         .variables
         .into_iter()

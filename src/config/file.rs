@@ -34,7 +34,7 @@ const USER_FILES: [(&str, &str); 2] = [
 ];
 
 /// Returns the configuration file that the current user can write, and that cron's jobs will read.
-pub(crate) fn file_for_cron() -> &'static str {
+pub(crate) fn writable_file_for_cron() -> &'static str {
     if geteuid().is_root() {
         SYSTEM_FILE
     } else {
@@ -43,13 +43,13 @@ pub(crate) fn file_for_cron() -> &'static str {
 }
 
 /// Returns the configuration file that the current user can write, and that this process would read.
-pub(super) fn file_for_caller(environment: &Environment) -> &'static str {
+pub(super) fn writable_file_for_caller(environment: &Environment) -> &'static str {
     if geteuid().is_root() {
         SYSTEM_FILE
     } else if environment.file_path("XDG_CONFIG_HOME").is_some() {
         "$XDG_CONFIG_HOME/dblock/config.toml"
     } else if environment.file_path("HOME").is_some() {
-        file_for_cron()
+        writable_file_for_cron()
     } else {
         SYSTEM_FILE
     }
@@ -198,7 +198,10 @@ impl<T> FoundFile<T> {
 
         let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
         let user_file = USER_FILES.into_iter().find_map(|(variable, name)| {
-            Some((Some(variable), environment.path_within(variable, name)?))
+            Some((
+                Some(variable),
+                environment.path_under_variable(variable, name)?,
+            ))
         });
         for (variable, path) in user_file.into_iter().chain([(None, SYSTEM_FILE.into())]) {
             let content = read(&path);
@@ -213,7 +216,7 @@ impl<T> FoundFile<T> {
             if content.is_err()
                 && let Some(variable) = variable
             {
-                check_may_enter(variable, environment)?;
+                check_directory_access(variable, environment)?;
             }
             return Self::from_read_result(&path, content, "usual place");
         }
@@ -241,7 +244,7 @@ impl<T> FoundFile<T> {
 
 /// Fails if this user may not enter the directory in a variable. A service manager may leave another
 /// user's `HOME` in place, or hide it, so the file in there need not even exist.
-fn check_may_enter(variable: &str, environment: &Environment) -> Result<(), ConfigError> {
+fn check_directory_access(variable: &str, environment: &Environment) -> Result<(), ConfigError> {
     let Some(directory) = environment.get(variable).map(Path::new) else {
         return Ok(());
     };
@@ -325,7 +328,7 @@ impl ConfigFile {
     }
 
     /// Returns the durations before the first section.
-    pub(super) fn durations(&self) -> impl Iterator<Item = &FileEntry> {
+    pub(super) fn top_level_durations(&self) -> impl Iterator<Item = &FileEntry> {
         NAMES
             .iter()
             .filter(|(_, kind)| *kind == ValueType::Number)

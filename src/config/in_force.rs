@@ -95,7 +95,7 @@ fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {
 
 /// Returns the row of a field, if it has a value.
 fn field_row(settings: &Settings, field: AnyField) -> Option<EffectiveSetting> {
-    let (value, origin) = settings.merged.fields.with_origin(field)?;
+    let (value, origin) = settings.merged.fields.text_and_origin(field)?;
     if field == Extra::ConnectTimeout.into() {
         // The effective limit gets a row of its own, whatever its source.
         None

@@ -53,7 +53,7 @@ impl Layer {
             ..Self::default()
         };
         for field in [Field::User, Field::Password] {
-            if let Some((text, origin)) = self.fields.with_origin(field) {
+            if let Some((text, origin)) = self.fields.text_and_origin(field) {
                 login.fields.set(field, text, origin);
             }
             self.fields.unset(field);
@@ -63,8 +63,8 @@ impl Layer {
 
     /// Takes the time limit from libpq's `connect_timeout`. The value 0, which libpq reads as no
     /// limit, selects dblock's default.
-    pub(super) fn read_timeout(&mut self) -> Result<(), ConfigError> {
-        if let Some((text, origin)) = self.fields.with_origin(Extra::ConnectTimeout)
+    pub(super) fn apply_connect_timeout(&mut self) -> Result<(), ConfigError> {
+        if let Some((text, origin)) = self.fields.text_and_origin(Extra::ConnectTimeout)
             && text != "0"
         {
             let why = "connect_timeout must be a number of seconds";

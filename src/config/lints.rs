@@ -7,7 +7,7 @@ use std::path::Path;
 use super::defaults::RUN;
 use super::file::{ConfigFile, FileEntry};
 use super::key_lints::check_key_pattern;
-use super::settings::is_ambiguous;
+use super::settings::is_ambiguous_history_keep;
 use crate::cli::values::takes_duration;
 use crate::durations::{advice_on_months, lacks_unit};
 use crate::store::{Address, Field, Login, Secret};
@@ -43,7 +43,7 @@ pub(super) fn check_duration_entry(entry: &FileEntry) -> Option<String> {
 pub(super) fn check_duration(name: &str, text: &str) -> Option<String> {
     let text = text.trim();
     match name {
-        "history-keep" if is_ambiguous(text) => Some(format!(
+        "history-keep" if is_ambiguous_history_keep(text) => Some(format!(
             "{text} has no unit, so neither runs nor gc delete any history: write {text}d for days, or {text}s for seconds"
         )),
         "history-keep" if lacks_unit(text) => Some(format!(
@@ -71,7 +71,7 @@ pub(super) fn check_password(address: &Address) -> Option<String> {
 /// Returns advice if the password is the path of a file. It does not quote the path, which may be a
 /// password after all.
 pub(super) fn check_path_as_password(address: &Address) -> Option<String> {
-    let (text, origin) = address.fields.with_origin(Field::Password)?;
+    let (text, origin) = address.fields.text_and_origin(Field::Password)?;
     let path = expand_home(Path::new(text));
     let remedy = match origin {
         "DBLOCK_PASSWORD" => "DBLOCK_PASSWORD_FILE",
@@ -101,7 +101,7 @@ pub(super) fn check_url(url: &str) -> Option<&'static str> {
     let has_two_values = parameters
         .iter()
         .any(|(name, value)| last_values[name.as_str()] != *value);
-    let has_remote_host = !parts.hosts.is_empty() && !parts.hosts.split(',').all(is_local);
+    let has_remote_host = !parts.hosts.is_empty() && !parts.hosts.split(',').all(is_loopback_host);
 
     if has_repeated_login(parts) {
         Some(
@@ -129,7 +129,7 @@ fn has_repeated_login(parts: UrlParts<'_>) -> bool {
     user.contains(',') || after_first.contains(&format!(",{user}:"))
 }
 
-fn is_local(host: &str) -> bool {
+fn is_loopback_host(host: &str) -> bool {
     let prefixes = ["localhost", "127.", "[::1]"];
     prefixes.iter().any(|prefix| host.starts_with(prefix))
 }

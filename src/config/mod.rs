@@ -40,16 +40,16 @@ mod sourced;
 mod sources;
 
 pub(crate) use caller::{
-    claimant, command_for_job_id, is_recorded_exactly, machine_fingerprint, outer_leases,
+    claimant, command_for_job_id, is_command_recorded_unchanged, machine_fingerprint, outer_leases,
     surrounding_lease, working_directory,
 };
 pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use defaults::{has_default, with_defaults};
 pub(crate) use environment::{
-    cron_tz, cron_zones, has_screen, has_url_variable, mail_to, preferred_hosts, search_path,
-    state_directories, tz, user_input, wants_colors,
+    arguments_and_variables, cron_tz, cron_zones, has_url_variable, mail_to, preferred_hosts,
+    search_path, state_directories, terminal_has_control_sequences, tz, wants_colors,
 };
-pub(crate) use file::{FileCache, SYSTEM_FILE, file_for_cron};
+pub(crate) use file::{FileCache, SYSTEM_FILE, writable_file_for_cron};
 pub(crate) use in_force::{EffectiveSetting, effective_settings};
 pub(crate) use lints::file_lints;
 pub(crate) use secret::hide_passwords_of_process;

@@ -123,7 +123,7 @@ impl MysqlOptions {
                     .map_err(|why| invalid_value(&origin, why))?;
             }
         }
-        options.translate_flags();
+        options.translate_flags_to_ssl_mode();
 
         let fields = &mut options.layer.fields;
         for (name, field) in VARIABLES {
@@ -220,7 +220,7 @@ impl MysqlOptions {
     }
 
     /// Translates MariaDB's flags to `ssl-mode`, unless that is set too.
-    fn translate_flags(&mut self) {
+    fn translate_flags_to_ssl_mode(&mut self) {
         let fields = &mut self.layer.fields;
         if fields.get(Field::SslMode).is_some() {
             return;
@@ -267,7 +267,7 @@ fn read_option_files(
         if let Some(extra) = &args.defaults_extra_file {
             found.read_named(extra)?;
         }
-        if let Some(own) = environment.path_within("HOME", ".my.cnf") {
+        if let Some(own) = environment.path_under_variable("HOME", ".my.cnf") {
             found.read_usual(&own)?;
         }
     }

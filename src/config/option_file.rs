@@ -162,7 +162,7 @@ impl Found {
             return Err(wrong("too many includes; remove the circular one"));
         }
         if depth >= MAX_DEPTH {
-            self.note_too_deep(path);
+            self.note_include_too_deep(path);
             return Ok(());
         }
 
@@ -188,7 +188,7 @@ impl Found {
     }
 
     /// Adds a message about an include that is nested too deeply to be followed.
-    fn note_too_deep(&mut self, path: &Path) {
+    fn note_include_too_deep(&mut self, path: &Path) {
         let was_read = self
             .files
             .iter()

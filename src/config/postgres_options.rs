@@ -96,7 +96,7 @@ fn layer_from_variables(own: &Fields, environment: &Environment) -> Result<Layer
         }
     }
 
-    layer.read_timeout()?;
+    layer.apply_connect_timeout()?;
     Ok(layer)
 }
 
@@ -134,10 +134,10 @@ pub(super) fn schema_in_url(url: &str) -> Option<String> {
 }
 
 /// Returns a warning if a variable decides where the locks are, for a URL that all jobs share.
-pub(super) fn redirection_warning(fields: &Fields) -> Option<String> {
+pub(super) fn store_chosen_by_variable_warning(fields: &Fields) -> Option<String> {
     for (name, field) in VARIABLES {
         if let AnyField::Public(Field::Host | Field::Port | Field::Database) = field
-            && let Some((_, origin)) = fields.with_origin(field)
+            && let Some((_, origin)) = fields.text_and_origin(field)
             && origin == name
         {
             return Some(format!(
@@ -175,7 +175,7 @@ fn drop_missing_files(fields: &mut Fields) {
 
 /// Returns whether a field comes from a variable of libpq, and its file does not exist.
 fn names_missing_file(fields: &Fields, field: impl Into<AnyField>) -> bool {
-    fields.with_origin(field).is_some_and(|(path, origin)| {
+    fields.text_and_origin(field).is_some_and(|(path, origin)| {
         origin.starts_with("PG") && !expand_home(Path::new(path)).exists()
     })
 }
@@ -214,7 +214,7 @@ fn add_passwords(layer: &mut Layer, environment: &Environment) {
         return;
     };
 
-    match read_private(&path) {
+    match read_owner_only_file(&path) {
         Ok(text) => {
             layer.fields.passwords = Passwords(String::from_utf8_lossy(&text).into_owned());
             layer.files.push(Sourced::new(path, "password file"));
@@ -239,7 +239,7 @@ fn password_file(fields: &Fields, environment: &Environment) -> Option<PathBuf> 
 }
 
 /// Reads a regular file to which only its owner has access.
-fn read_private(path: &Path) -> io::Result<Vec<u8>> {
+fn read_owner_only_file(path: &Path) -> io::Result<Vec<u8>> {
     let metadata = fs::metadata(path)?;
     if !metadata.is_file() {
         return Err(io::Error::other("it is not a regular file"));

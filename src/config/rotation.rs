@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::settings::credential_variables;
 use super::sourced::{ConfigError, Sourced};
-use crate::job::child::{CaptureError, capture};
+use crate::job::child::{CaptureError, capture_script_output};
 use crate::lock::to_millis;
 use crate::store::{Field, Fields, LoginSource, StoreError, phrases};
 
@@ -47,8 +47,10 @@ pub(super) fn command_login_source(
     let first = first.clone();
     let read = move |urgent: Option<Duration>| {
         let password = match urgent {
-            Some(limit) => run_command(&command, limit, "raise --ttl")?,
-            None => run_command(&command, connect * 4 / 5, phrases::RAISE_CONNECT_TIMEOUT)?,
+            Some(limit) => run_password_command(&command, limit, "raise --ttl")?,
+            None => {
+                run_password_command(&command, connect * 4 / 5, phrases::RAISE_CONNECT_TIMEOUT)?
+            }
         };
 
         let mut fields = first.clone();
@@ -66,13 +68,13 @@ pub(super) fn command_login_source(
 
 /// Returns the password that a command prints. `remedy` is what the user has to do if `limit` is
 /// too short.
-fn run_command(
+fn run_password_command(
     command: &Sourced<String>,
     limit: Duration,
     remedy: &str,
 ) -> Result<String, StoreError> {
     let message = |what: &str| phrases::password_command_message(&command.origin, what);
-    let output = match capture(&command.value, credential_variables(None), limit) {
+    let output = match capture_script_output(&command.value, credential_variables(None), limit) {
         Ok(output) => output,
         Err(CaptureError::TimedOut) => {
             let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));

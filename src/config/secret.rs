@@ -12,7 +12,7 @@ use nix::sys::statvfs::FsFlags;
 
 use super::access::why_unreadable;
 use super::sourced::{ConfigError, invalid_value};
-use crate::masking::{is_url, password_after, secrets_in_word};
+use crate::masking::{is_url, password_span_after_scheme, secrets_in_word};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
 use crate::system::origin;
@@ -42,7 +42,7 @@ fn mask_command_line(line: &mut [u8]) {
 /// Returns where the password is in an argument that is a URL.
 fn password_span_in_argument(argument: &[u8]) -> Option<Range<usize>> {
     let text = str::from_utf8(argument).unwrap_or_default();
-    if Address::has_keywords(text.trim_start_matches("--url=")) {
+    if Address::is_libpq_connection_string(text.trim_start_matches("--url=")) {
         let start = url::password_in_parameter(argument)?;
         return Some(start..argument.len());
     }
@@ -55,7 +55,7 @@ fn password_span_in_argument(argument: &[u8]) -> Option<Range<usize>> {
     }
 
     let offset = front.len() + AFTER_SCHEME.len();
-    let in_url = password_after(front, &argument[offset..])
+    let in_url = password_span_after_scheme(front, &argument[offset..])
         .map(|span| offset + span.start..offset + span.end);
     // If there are several secrets, one range covers them all.
     in_url

@@ -94,7 +94,7 @@ impl HistoryKeep {
         };
         let keep = durations::parse_retention(&entry.text)
             .map_err(|why| entry.invalid_value_error(why))?;
-        Ok(if is_ambiguous(&entry.text) {
+        Ok(if is_ambiguous_history_keep(&entry.text) {
             Self::Ambiguous
         } else if durations::lacks_unit(&entry.text) {
             Self::Doubtful(keep)
@@ -124,7 +124,7 @@ impl HistoryKeep {
 }
 
 /// Returns whether a value of `history-keep` is [`HistoryKeep::Ambiguous`].
-pub(super) fn is_ambiguous(text: &str) -> bool {
+pub(super) fn is_ambiguous_history_keep(text: &str) -> bool {
     text.trim()
         .parse::<f64>()
         .is_ok_and(|number| (1.0..1000.0).contains(&number))

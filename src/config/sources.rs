@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::ValueEnum as _;
 
 use super::environment::Environment;
-use super::file::{ConfigFile, FileCache, FoundFile, SharedFile, file_for_caller};
+use super::file::{ConfigFile, FileCache, FoundFile, SharedFile, writable_file_for_caller};
 use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
@@ -33,7 +33,7 @@ pub(crate) const NO_STORE: &str = "no store is configured";
 
 /// Returns the error for a command that needs a store.
 pub(crate) fn no_store_error() -> ConfigError {
-    let file = file_for_caller(&Environment::from_process());
+    let file = writable_file_for_caller(&Environment::from_process());
     if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
         return ConfigError::Config(format!(
             "no store is configured inside this job: a job does not inherit DBLOCK_URL, --url or \
@@ -168,7 +168,7 @@ impl Sources {
             merged = postgres_options::add_libpq_settings(merged, environment)?;
             let is_url_from_file = args.url.is_none() && environment.get("DBLOCK_URL").is_none();
             if is_url_from_file {
-                let warning = postgres_options::redirection_warning(&merged.fields);
+                let warning = postgres_options::store_chosen_by_variable_warning(&merged.fields);
                 merged.warnings.extend(warning);
             }
         }
@@ -214,7 +214,10 @@ impl Sources {
         if merged.password_command.is_none() {
             advice.extend(lints::check_password(&address));
         }
-        advice.extend(file.durations().filter_map(lints::check_duration_entry));
+        advice.extend(
+            file.top_level_durations()
+                .filter_map(lints::check_duration_entry),
+        );
 
         Ok(Some(Settings {
             warnings,
@@ -320,7 +323,7 @@ impl Sources {
         }
 
         layer.fields = address.fields.clone();
-        layer.read_timeout()?;
+        layer.apply_connect_timeout()?;
         layer.password_file = in_file.map(Into::into);
         Ok(Some(Sourced::new(address, origin)))
     }

@@ -16,7 +16,7 @@ pub(crate) trait CronHost: NameLookup {
 
     /// Returns why a user cannot read the password file, given the password file and the
     /// configuration file that a line names. A `user` of `None` means the current user.
-    fn password_fault(
+    fn why_password_is_unreadable(
         &self,
         user: Option<&str>,
         password_file: Option<&str>,
@@ -31,7 +31,7 @@ pub(crate) trait CronHost: NameLookup {
     fn store_setting(&self, launch: &Launch<'_>) -> StoreSetting;
 
     /// Returns why the configuration file makes a run with these options fail, if the file can be read.
-    fn settings_fault(&self, launch: &Launch<'_>, options: &[String]) -> Option<String>;
+    fn why_settings_fail(&self, launch: &Launch<'_>, options: &[String]) -> Option<String>;
 
     /// Returns whether the configuration file gives a key any of these options.
     fn has_any_default(&self, launch: &Launch<'_>, key: &str, options: &[&str]) -> bool;
@@ -58,10 +58,10 @@ pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn CronHost) ->
     launch
         .password_variables()
         .into_iter()
-        .find(|name| is_withheld(name, launch, host))
+        .find(|name| is_withheld_from_job(name, launch, host))
 }
 
-fn is_withheld(variable: &str, launch: &Launch<'_>, host: &dyn CronHost) -> bool {
+fn is_withheld_from_job(variable: &str, launch: &Launch<'_>, host: &dyn CronHost) -> bool {
     match host.store_setting(launch) {
         StoreSetting::Found { hidden, .. } => hidden.contains(&variable),
         StoreSetting::Missing | StoreSetting::Refused(_) | StoreSetting::Unknown => true,

@@ -36,7 +36,7 @@ pub(crate) use check::mistakes::find_mistakes;
 pub(crate) use check::review::{check_missing_settings, review};
 pub(crate) use check::settings::advice_on_settings;
 pub(crate) use host::{CronHost, StoreSetting};
-pub(crate) use judge::doubts::has_dated_release;
+pub(crate) use judge::doubts::has_dated_release_path;
 pub(crate) use note::{Advice, LineNote};
 pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL};
 pub(crate) use read::launch::Launch;

@@ -26,7 +26,7 @@ pub(crate) struct Advice {
 
 impl Advice {
     /// Returns the advice as one line. The entry comes last, so that it is easy to copy.
-    pub(crate) fn in_one_line(&self) -> LineNote {
+    pub(crate) fn to_line_note(&self) -> LineNote {
         match &self.entry {
             Some(entry) => LineNote::new(self.note.line, format!("{} {entry}", self.note.text)),
             None => self.note.clone(),

@@ -68,7 +68,7 @@ impl CheckResult {
     }
 
     /// Warns of leases that have expired, or have been held for longer than `max_held`.
-    pub(crate) fn add_rows(&mut self, overview: &Overview, max_held: Option<Duration>) {
+    pub(crate) fn add_lease_warnings(&mut self, overview: &Overview, max_held: Option<Duration>) {
         for row in &overview.rows {
             let key = &row.grant.key;
             let who = HolderDisplay(row);

@@ -25,7 +25,7 @@ impl Deadlock {
             }
 
             for waiter in waiters.values().flatten() {
-                if waiter.id.is_inside(&holder.grant.owner) {
+                if waiter.id.is_nested_in_lease_of(&holder.grant.owner) {
                     waits.push(Self {
                         holder: holder.clone(),
                         awaits: waiter.key.clone(),

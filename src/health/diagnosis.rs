@@ -57,7 +57,7 @@ impl FollowUp {
     }
 
     /// Returns the follow-up as a part of a one-line message, or `None` if such messages omit it.
-    fn remark(&self) -> Option<String> {
+    fn one_line_text(&self) -> Option<String> {
         let condition = self.condition?;
         let step = &self.step;
         Some(match &self.effect {
@@ -125,7 +125,7 @@ impl Diagnosis {
     /// shell reports a syntax error if the user pastes it along with the command.
     pub(crate) fn advice(&self) -> String {
         let mut remarks: Vec<_> = self.effect.iter().cloned().collect();
-        remarks.extend(self.follow_ups.iter().filter_map(FollowUp::remark));
+        remarks.extend(self.follow_ups.iter().filter_map(FollowUp::one_line_text));
 
         let aside = remarks.join("; ");
         if aside.is_empty() {

@@ -107,7 +107,7 @@ impl<'a> Facts<'a> {
         let has_had_its_chance =
             self.is_held() || self.has_dead_run() || self.has_failed() || self.is_overdue();
         Some(if has_had_its_chance {
-            job.coming_due_time()
+            job.next_future_due_time()
         } else {
             job.first_open_due_time()
         })

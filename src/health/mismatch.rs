@@ -75,7 +75,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
             offset,
         } => {
             let times = list_times(starts, now);
-            let step = step_for_starts(*delay, *are_late, *offset);
+            let step = advice_for_start_times(*delay, *are_late, *offset);
             (format!("starts do not fit --every: {times}"), step)
         }
         Mismatch::TooOften { interval, runs } => {
@@ -101,8 +101,9 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
             let difference = format_duration(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
             let problem = format!("the clock of {host} is {difference} {side} the store's");
-            let step =
-                format!("synchronize the clock of {host}; run 'dblock doctor' on that host to compare the clocks");
+            let step = format!(
+                "synchronize the clock of {host}; run 'dblock doctor' on that host to compare the clocks"
+            );
             (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Hosts {
@@ -127,8 +128,9 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 };
                 ("time", step)
             };
-            let problem =
-                format!("the hosts disagree about the {what}, and each runs the job: {hosts_and_times}");
+            let problem = format!(
+                "the hosts disagree about the {what}, and each runs the job: {hosts_and_times}"
+            );
             (problem, step)
         }
     }
@@ -142,7 +144,11 @@ fn list_times(moments: &[HostTime], now: HostTime) -> String {
         .join(", ")
 }
 
-fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> MismatchStep {
+fn advice_for_start_times(
+    delay: Option<Duration>,
+    are_late: bool,
+    offset: Option<i32>,
+) -> MismatchStep {
     let Some(delay) = delay else {
         return MismatchStep::without_grace(
             "make --every match the scheduler; or start the job at the same times on all \

@@ -127,7 +127,7 @@ impl Overview {
             let key = state.job.key();
             let longest = self.pasts.get(key).and_then(|past| past.longest);
             let holders = self.rows_of(key);
-            state.allow_for_history(longest, holders);
+            state.reassess_run_duration(longest, holders);
         }
         self.schedules = schedules;
 

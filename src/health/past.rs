@@ -85,7 +85,7 @@ impl LegacyView {
         let last_run = entries.iter().rfind(|entry| entry.kind == Kind::Run);
         Self {
             usual: median_duration(successes.iter()),
-            has_failed: last_run.is_some_and(|run| is_overtaken(run, successes)),
+            has_failed: last_run.is_some_and(|run| is_superseded_by_success(run, successes)),
         }
     }
 }
@@ -211,12 +211,12 @@ fn counted_runs<'a>(
     entries
         .iter()
         .rev()
-        .filter(|entry| entry.kind == Kind::Run && !is_overtaken(entry, successes))
+        .filter(|entry| entry.kind == Kind::Run && !is_superseded_by_success(entry, successes))
 }
 
 /// Returns whether an interrupted run was followed by a success in its slot. A frozen holder records
 /// its lost lease only when it wakes up, which may be after the next run has succeeded.
-fn is_overtaken(entry: &Entry, successes: &[Entry]) -> bool {
+fn is_superseded_by_success(entry: &Entry, successes: &[Entry]) -> bool {
     let follows = |success: &Entry| {
         success.grant.slot == entry.grant.slot && success.grant.token > entry.grant.token
     };
@@ -250,7 +250,7 @@ fn host_without_grace_support(entries: &[Entry]) -> Option<String> {
     let mut upgraded = Vec::new();
     for entry in entries.iter().rev() {
         let host = &entry.claimant.host;
-        if !entry.grant.owner.predates_grace() {
+        if !entry.grant.owner.predates_grace_option() {
             upgraded.push(host);
         } else if !upgraded.contains(&host) {
             return Some(host.clone());

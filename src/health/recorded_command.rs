@@ -10,7 +10,7 @@ const FIRST_VERSION_VOUCHING_FOR_COMMANDS: [u8; 3] = [0, 2, 2];
 /// Returns whether a recorded command would rerun the same job. `owner` must belong to a run that
 /// recorded its directory.
 pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
-    if is_exact(job) {
+    if is_recorded_verbatim(job) {
         return true;
     }
 
@@ -38,13 +38,13 @@ fn variable_name(text: &str) -> &str {
 
 /// Returns a short name for a job, for use in a sentence.
 pub(super) fn short_name(job: &str) -> &str {
-    let is_short = job.len() <= 30 && is_exact(job);
+    let is_short = job.len() <= 30 && is_recorded_verbatim(job);
     if is_short { job } else { "the job" }
 }
 
 /// Returns whether a recorded command is certainly the one that ran, to judge by its text. Recording
 /// turns newlines into spaces, so no word with a space can be trusted.
-fn is_exact(job: &str) -> bool {
+fn is_recorded_verbatim(job: &str) -> bool {
     is_quoted_by_dblock(job)
         && shell::split_quoted_words(job)
             .iter()

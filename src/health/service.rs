@@ -109,7 +109,7 @@ fn diagnose_down(facts: Facts<'_>, service: &Service) -> Diagnosis {
         headline += &format!("; {} has just started it again", service.last_run().host);
     } else if let Some(row) = facts.blocking_row() {
         headline += &format!("; the key is {}", describe_obstacle(row));
-        if service.is_unreported_holder(row) {
+        if service.is_holder_late_to_report(row) {
             headline += ", and that run has not registered as a service";
             step = format!(
                 "look at the log of that run, by {}",

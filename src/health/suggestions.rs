@@ -62,7 +62,7 @@ pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
 const SET_VARIABLES: &str = "first export any variables that the job needs";
 
 /// Returns what to do before running a job with no recorded start.
-fn precautions(facts: Facts<'_>) -> String {
+fn advice_before_first_run(facts: Facts<'_>) -> String {
     // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
     if facts.past.details.has_at_most_once() {
         format!(
@@ -77,7 +77,7 @@ fn precautions(facts: Facts<'_>) -> String {
 pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
     let who = facts.last_runner()?;
     let command = rerun_command(facts, who, false)?;
-    let effect = format!("as {}; {}", who.user, precautions(facts));
+    let effect = format!("as {}; {}", who.user, advice_before_first_run(facts));
     Some(FollowUp::only_on_card("run it", command).with_effect(&effect))
 }
 
@@ -102,7 +102,7 @@ fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Opt
     let schedule = match (facts.schedule, facts.past.due) {
         (Some(state), Some(due)) => {
             // The command would have the stored times, and so make up for another due time.
-            if last.is_failure() && state.job.kept_other_times_than(due, last.end_time()?) {
+            if last.is_failure() && state.job.was_run_from_outdated_line(due, last.end_time()?) {
                 return None;
             }
             Some((state.job.every(), state.job.records.grace()))
@@ -129,7 +129,7 @@ pub(crate) struct Rerun<'a> {
 
 impl<'a> Rerun<'a> {
     /// As the same user on the same host.
-    pub(crate) fn as_before(who: Option<&'a Claimant>) -> Self {
+    pub(crate) fn as_same_user_and_host(who: Option<&'a Claimant>) -> Self {
         let circumstances = match who {
             Some(who) => vec![format!("as {} on {}", who.user, who.host)],
             None => Vec::new(),
@@ -139,7 +139,7 @@ impl<'a> Rerun<'a> {
 
     /// As before, but not until the cause of a failure is fixed.
     pub(super) fn after_a_fix(who: Option<&'a Claimant>) -> Self {
-        let mut rerun = Self::as_before(who);
+        let mut rerun = Self::as_same_user_and_host(who);
         rerun
             .circumstances
             .push("once the cause is fixed".to_owned());
@@ -174,14 +174,14 @@ impl<'a> Rerun<'a> {
                 self.who,
             );
         }
-        if let Some(step) = step_while_busy(facts) {
+        if let Some(step) = advice_if_key_is_busy(facts) {
             return Diagnosis::new(kind, headline, &step);
         }
 
         let command = self.who.and_then(|who| rerun_command(facts, who, false));
         let mut effect = self.circumstances.join(", ");
         if command.is_some() && facts.schedule.is_some() {
-            effect += &format!("; {}", precautions(facts));
+            effect += &format!("; {}", advice_before_first_run(facts));
         }
 
         let mut diagnosis = match (command, facts.schedule) {
@@ -240,7 +240,7 @@ fn with_at_most_once_choices(
 }
 
 /// Returns what to do instead of a new run, if somebody else has the key or is next in line.
-fn step_while_busy(facts: Facts<'_>) -> Option<String> {
+fn advice_if_key_is_busy(facts: Facts<'_>) -> Option<String> {
     if let Some(row) = facts.blocking_row() {
         let host = &row.claimant.host;
         let left = format_duration(row.remaining);

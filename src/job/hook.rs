@@ -46,7 +46,7 @@ impl RunningHook {
         hidden: &[&str],
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
-        Self::start_with(
+        Self::start_with_streams(
             Stdio::null(),
             None,
             DEFAULT_TIMEOUT,
@@ -57,7 +57,7 @@ impl RunningHook {
     }
 
     /// Like `start`, but with the given input and time limit, and an optional file for the output.
-    pub(crate) fn start_with(
+    pub(crate) fn start_with_streams(
         input: Stdio,
         output: Option<&File>,
         limit: Duration,
@@ -66,7 +66,7 @@ impl RunningHook {
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
         Ok(Self {
-            helper: Helper::start_with(input, output, command, hidden, variables)?,
+            helper: Helper::start_with_streams(input, output, command, hidden, variables)?,
             started: clock::now(),
             limit,
         })
@@ -88,7 +88,7 @@ impl RunningHook {
 
     /// Waits until the hook has ended, and calls `meanwhile` every few milliseconds.
     pub(crate) fn wait(self, mut meanwhile: impl FnMut()) -> Result<(), HookError> {
-        self.wait_with(|interval| {
+        self.wait_with_pause(|interval| {
             meanwhile();
             clock::pause(interval);
             Ok(None)
@@ -96,7 +96,7 @@ impl RunningHook {
     }
 
     /// Like `wait`, but sleeps by calling `pause`. If `pause` returns a signal, the hook is killed.
-    pub(crate) fn wait_with(
+    pub(crate) fn wait_with_pause(
         self,
         mut pause: impl FnMut(Duration) -> io::Result<Option<Sig>>,
     ) -> Result<(), HookError> {

@@ -54,7 +54,7 @@ impl Witness {
 
     /// Returns a function that moves the witness into the caller's process group. The job calls
     /// it before exec, so that no signal is missed.
-    pub(super) fn group_joiner(&self) -> impl Fn() + use<> {
+    pub(super) fn join_group_callback(&self) -> impl Fn() + use<> {
         let channel = Arc::clone(&self.channel);
         move || drop(request_signals(&channel, Some(getpid()), || false))
     }
@@ -71,7 +71,7 @@ impl Witness {
     }
 
     /// Returns whether the keyboard has ever sent the job this signal.
-    pub(super) fn has_interrupted(&mut self, number: i32) -> bool {
+    pub(super) fn has_keyboard_sent(&mut self, number: i32) -> bool {
         if !INTERRUPT_SIGNALS
             .iter()
             .any(|signal| *signal as i32 == number)

@@ -25,7 +25,7 @@ pub(crate) trait AcquireObserver {
     }
 
     /// Returns whether the observer shows the place in the queue as soon as the wait begins.
-    fn needs_place_at_once(&self) -> bool {
+    fn shows_queue_place_at_once(&self) -> bool {
         false
     }
 
@@ -86,15 +86,16 @@ pub(crate) fn obtain_in_turns(
     }
 
     let rng = AcquireRng::from_system();
-    let (mut machine, first) = Acquisition::begin_late(wanted, rng, started, clock::now());
-    if observer.needs_place_at_once() {
-        machine.learn_place_first();
+    let (mut machine, first) =
+        Acquisition::begin_already_waiting(wanted, rng, started, clock::now());
+    if observer.shows_queue_place_at_once() {
+        machine.request_place_before_sleeping();
     }
 
     let mut steps = vec![first];
     let mut wake_socket: Option<WakeSocket> = None;
     let answer = loop {
-        if let Some(answer) = carry_out(steps, &key, turns.as_deref_mut(), events) {
+        if let Some(answer) = execute_steps(steps, &key, turns.as_deref_mut(), events) {
             break answer;
         }
 
@@ -140,7 +141,7 @@ pub(crate) fn obtain_in_turns(
 }
 
 /// Carries out the machine's steps. Returns the grant or the refusal if a step ends the attempt.
-fn carry_out(
+fn execute_steps(
     steps: Vec<Step>,
     key: &Key,
     mut turns: Option<&mut Turns>,

@@ -31,7 +31,7 @@ pub(crate) struct Timeline {
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error(
     "a grace period of {} is too long for a TTL of {}: with the safety margin of {} it may be at most {}",
-    show(.grace), show(.ttl), show(.margin), show(.most)
+    display_duration(.grace), display_duration(.ttl), display_duration(.margin), display_duration(.most)
 )]
 pub struct GraceError {
     grace: Duration,
@@ -48,7 +48,7 @@ impl GraceError {
     }
 }
 
-fn show(duration: &Duration) -> humantime::FormattedDuration {
+fn display_duration(duration: &Duration) -> humantime::FormattedDuration {
     humantime::format_duration(*duration)
 }
 
@@ -145,7 +145,7 @@ impl Timeline {
     }
 
     /// Returns when the job must get SIGTERM.
-    pub(crate) fn term_at(&self, sent: Tick) -> Tick {
+    pub(crate) fn sigterm_at(&self, sent: Tick) -> Tick {
         sent + (self.ttl - self.margin - self.grace)
     }
 
@@ -187,7 +187,7 @@ mod tests {
         let sent = Tick::from_boot(Duration::from_secs(100));
         let at = |seconds: f64| Tick::from_boot(Duration::from_secs_f64(seconds));
         assert_eq!(line.renew_at(sent), at(110.0));
-        assert_eq!(line.term_at(sent), at(121.0));
+        assert_eq!(line.sigterm_at(sent), at(121.0));
         assert_eq!(line.kill_at(sent), at(128.5));
         assert_eq!(line.expires_at(sent), at(130.0));
     }
@@ -236,10 +236,10 @@ mod tests {
             };
             let earliest = sent + ttl.get() * 3 / 10 - Duration::from_millis(1);
             prop_assert!(line.renew_at(sent) > earliest && line.renew_at(sent) <= sent + ttl.get() / 3);
-            prop_assert!(line.renew_at(sent) + line.retry_pause() < line.term_at(sent));
-            prop_assert!(line.term_at(sent) <= line.kill_at(sent));
+            prop_assert!(line.renew_at(sent) + line.retry_pause() < line.sigterm_at(sent));
+            prop_assert!(line.sigterm_at(sent) <= line.kill_at(sent));
             prop_assert!(line.kill_at(sent) + Timeline::MARGIN_MIN <= line.expires_at(sent));
-            prop_assert_eq!(line.kill_at(sent) - line.term_at(sent), line.grace());
+            prop_assert_eq!(line.kill_at(sent) - line.sigterm_at(sent), line.grace());
             prop_assert!(line.call_timeout() < ttl.get() / 3);
             prop_assert!(line.may_start(sent, sent));
             prop_assert!(!line.may_start(sent, sent + ttl.get() / 2));

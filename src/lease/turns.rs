@@ -76,7 +76,7 @@ impl Turns {
         let is_first_turn = std::mem::take(&mut self.is_first_turn);
         if let Some(command) = &self.password_command {
             // A start that has stayed connected needs no turn, and no new password.
-            if !command.take_was_needed() && !is_first_turn {
+            if !command.take_password_needed_flag() && !is_first_turn {
                 return Ok(None);
             }
             if let Some(sig) = fetch_password(command, events, &mut ends)? {
@@ -88,7 +88,7 @@ impl Turns {
         // calls.
         let slack = start
             .max_postponement()
-            .saturating_sub(start.head_start_of_others() / 2);
+            .saturating_sub(start.delay_for_preferred_hosts() / 2);
         let give_up = clock::now() + WAIT_MAX.min(slack);
 
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {

@@ -22,8 +22,9 @@ pub enum Acquired {
 impl Acquired {
     /// Classifies a grant as usable or contested, given the key's rows right after it.
     pub(crate) fn from_grant(grant: Grant, request: &Request, rows: Vec<Holder>) -> Self {
-        let is_uncleared =
-            |row: &Holder| row.grant.owner != grant.owner && row.must_be_cleared(&request.terms);
+        let is_uncleared = |row: &Holder| {
+            row.grant.owner != grant.owner && row.needs_takeover_before_run(&request.terms)
+        };
         if request.is_forbidden_by(&rows) || rows.iter().any(is_uncleared) {
             Self::Contested(grant, rows)
         } else {

@@ -66,7 +66,7 @@ mod tests {
 
             assert_eq!(id.demand(), Some(demand));
             assert_eq!(id.dblock_version(), outer.dblock_version());
-            assert!(id.is_inside(&outer));
+            assert!(id.is_nested_in_lease_of(&outer));
             // A waiting writer holds its intent under this id.
             assert_eq!(id.time_limit(), None);
         }

@@ -107,7 +107,7 @@ impl Owner {
     }
 
     /// Returns whether this is the id of a waiter in the job of `outer`.
-    pub(crate) fn is_inside(&self, outer: &Self) -> bool {
+    pub(crate) fn is_nested_in_lease_of(&self, outer: &Self) -> bool {
         let (Some(own), Some(outer)) = (self.bytes(), outer.bytes()) else {
             return false;
         };
@@ -121,7 +121,7 @@ impl Owner {
     }
 
     /// Returns whether the dblock that made the id would refuse `--grace`.
-    pub(crate) fn predates_grace(&self) -> bool {
+    pub(crate) fn predates_grace_option(&self) -> bool {
         self.dblock_version()
             .is_none_or(|version| version < [0, 2, 1])
     }

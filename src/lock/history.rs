@@ -197,17 +197,17 @@ impl Entry {
 
     /// Returns the entry that `dblock retire` adds.
     pub(crate) fn retirement(last_run: &Grant, by: Claimant) -> Self {
-        Self::end_of_failures(last_run, by, Self::RETIRED)
+        Self::closing_failure_streak(last_run, by, Self::RETIRED)
     }
 
     /// Returns the entry that `dblock resolve` adds.
     pub(crate) fn resolution(last_run: &Grant, by: Claimant, why: &str) -> Self {
-        Self::end_of_failures(last_run, by, &format!("{}{why}", Self::RESOLVED))
+        Self::closing_failure_streak(last_run, by, &format!("{}{why}", Self::RESOLVED))
     }
 
     /// Returns an entry that closes a series of failures. Every version of dblock reads it as a run
     /// that a program has released, which is neither a success nor a failure.
-    fn end_of_failures(last_run: &Grant, by: Claimant, reason: &str) -> Self {
+    fn closing_failure_streak(last_run: &Grant, by: Claimant, reason: &str) -> Self {
         let grant = Grant {
             owner: Owner::generate(),
             ..last_run.clone()
@@ -230,7 +230,7 @@ impl Entry {
         by.command = key.to_string();
         Self {
             kind: Kind::Block,
-            ..Self::end_of_failures(&grant, by, what)
+            ..Self::closing_failure_streak(&grant, by, what)
         }
     }
 
@@ -247,14 +247,14 @@ impl Entry {
     }
 
     /// Returns whether it is an entry of [`Self::for_operator_command`], as it is stored.
-    pub(crate) fn is_stored_command(&self) -> bool {
+    pub(crate) fn is_stored_operator_command(&self) -> bool {
         self.kind == Kind::Block && Self::is_operator_commands_key(&self.grant.key)
     }
 
     /// Moves a stored entry of [`Self::for_operator_command`] back to the key that the command
     /// acted on.
-    pub(crate) fn move_to_own_key(&mut self) {
-        if self.is_stored_command() {
+    pub(crate) fn move_to_target_key(&mut self) {
+        if self.is_stored_operator_command() {
             self.grant.key = Key::from_store(std::mem::take(&mut self.claimant.command));
         }
     }

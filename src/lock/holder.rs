@@ -63,7 +63,7 @@ impl Holder {
 
     /// Returns whether this lease has expired, and must be taken over before a run on these terms.
     /// Its holder could otherwise revive it, because the run would use another slot.
-    pub(crate) fn must_be_cleared(&self, terms: &Terms) -> bool {
+    pub(crate) fn needs_takeover_before_run(&self, terms: &Terms) -> bool {
         self.state == State::Expired && (self.is_shared() || terms.is_shared())
     }
 

@@ -96,8 +96,8 @@ impl Row {
             ttl: request.ttl.get(),
             expires_at: add_duration(now.clock, request.ttl.get()),
             delay: to_signed_millis(terms.lock_delay),
-            keep_until: end_of_term(now.clock, terms.at_least),
-            done_until: end_of_term(now.day, terms.once_per.unwrap_or_default()),
+            keep_until: end_time_or_zero(now.clock, terms.at_least),
+            done_until: end_time_or_zero(now.day, terms.once_per.unwrap_or_default()),
             ..Self::released(grant, request.claimant.clone(), now)
         }
     }
@@ -236,7 +236,7 @@ pub(super) fn add_duration(start: i64, duration: Duration) -> i64 {
 
 /// Returns when a term such as `at_least` ends. For a term that was not requested, that is 0 and
 /// not `start`, so that it does not take effect when a clock is set back.
-fn end_of_term(start: i64, duration: Duration) -> i64 {
+fn end_time_or_zero(start: i64, duration: Duration) -> i64 {
     if duration.is_zero() {
         0
     } else {

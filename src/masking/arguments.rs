@@ -31,11 +31,11 @@ impl ArgumentContext {
 
     /// Notes that a line may have ended before the next word, if that may be a program with password
     /// options. A script of two lines is stored as `rm a.zip zip -P SECRET a.zip b`.
-    pub(super) fn allow_for_line_end(&mut self, word: &str, written: &str) {
+    pub(super) fn note_possible_line_end(&mut self, word: &str, written: &str) {
         let names_program = names::password_convention(word, false).is_some()
             || conventions_in_substitution(word, written).next().is_some();
         let is_test_of_find = names::is_among("-group -iname -name -user", &self.previous);
-        if self.position.is_in_file_tool()
+        if self.position.is_in_passwordless_program()
             && names_program
             && !is_test_of_find
             && !is_path_of_data(word)
@@ -46,7 +46,7 @@ impl ArgumentContext {
 
     /// Notes what a word means for those that follow it. In a script, `written` has its quotes and
     /// substitutions.
-    pub(super) fn remember(&mut self, word: &str, written: &str) {
+    pub(super) fn remember_word(&mut self, word: &str, written: &str) {
         let is_program = self.rules != Rules::FrozenForKeys && self.position.expects_program();
         let own = names::password_convention(word, is_program);
         for convention in own
@@ -76,7 +76,7 @@ impl ArgumentContext {
         starts.extend(self.secret_start_by_name(word));
 
         // The `-print` of `find /var/backups/mysql -print` is no password.
-        if self.rules != Rules::FrozenForKeys && self.position.is_in_file_tool() {
+        if self.rules != Rules::FrozenForKeys && self.position.is_in_passwordless_program() {
             return starts;
         }
 

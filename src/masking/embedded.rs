@@ -47,7 +47,7 @@ impl Syntax {
 
 /// Returns the secrets in one argument, as its program gets it.
 pub(super) fn secrets_in_word(word: &str, rules: Rules) -> Secrets {
-    Reader::new(word, Syntax::Word, rules).secrets(|_| true)
+    Reader::new(word, Syntax::Word, rules).find_secrets(|_| true)
 }
 
 /// Returns the secrets in a script. `is_searched` selects them by the offset of what announces
@@ -57,7 +57,7 @@ pub(super) fn secrets_in_script(
     rules: Rules,
     is_searched: impl Fn(usize) -> bool,
 ) -> Secrets {
-    Reader::new(script, Syntax::Script, rules).secrets(is_searched)
+    Reader::new(script, Syntax::Script, rules).find_secrets(is_searched)
 }
 
 struct Reader<'a> {
@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn secrets(mut self, is_searched: impl Fn(usize) -> bool) -> Secrets {
+    fn find_secrets(mut self, is_searched: impl Fn(usize) -> bool) -> Secrets {
         let mut secrets = Vec::new();
         for (at, _) in self.text.match_indices(['=', ':']) {
             if is_searched(at)

@@ -39,7 +39,7 @@ pub(super) fn is_secret(name: &str, value: Value<'_>) -> bool {
         return false;
     }
 
-    has_secret_word(&words, value.text) || is_variant_of_secret(&words, is_option, value)
+    has_secret_word(&words, value.text) || is_secret_name_with_suffix(&words, is_option, value)
 }
 
 fn has_secret_word(words: &[String], value: &str) -> bool {
@@ -68,7 +68,7 @@ fn ends_in_secret_word(words: &[String]) -> bool {
 }
 
 /// Returns whether a name is that of a secret, followed by nothing but [`VARIANTS`] and numbers.
-fn is_variant_of_secret(words: &[String], is_option: bool, value: Value<'_>) -> bool {
+fn is_secret_name_with_suffix(words: &[String], is_option: bool, value: Value<'_>) -> bool {
     let variants = words
         .iter()
         .rev()

@@ -20,7 +20,7 @@ pub(super) fn url_passwords(argument: &str) -> Secrets {
             (before_closing_quote(word), behind)
         };
 
-        if let Some(span) = password_after(front, url.as_bytes()) {
+        if let Some(span) = password_span_after_scheme(front, url.as_bytes()) {
             let offset = argument.len() - after.len();
             passwords.push(offset + span.start..offset + span.end);
         }
@@ -34,12 +34,12 @@ pub(super) fn url_tokens(text: &str) -> Secrets {
     ["http://", "https://"]
         .into_iter()
         .flat_map(|scheme| text.match_indices(scheme))
-        .filter_map(|(at, scheme)| token_as_login(text, at + scheme.len()))
+        .filter_map(|(at, scheme)| token_in_login_span(text, at + scheme.len()))
         .collect()
 }
 
 /// Returns the user of the URL whose login would begin at `start`, if it has no real password.
-fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
+fn token_in_login_span(text: &str, start: usize) -> Option<Range<usize>> {
     // Stop at the end of the authority, or each URL would rescan all the URLs that follow.
     let authority = text[start..]
         .split(|c: char| c == '/' || c == '?' || c.is_whitespace())
@@ -72,7 +72,7 @@ pub(crate) fn is_url(front: &str) -> bool {
 }
 
 /// Returns where a password may be in the `rest` of a URL. `front` is what precedes its `://`.
-pub(crate) fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
+pub(crate) fn password_span_after_scheme(front: &str, rest: &[u8]) -> Option<Range<usize>> {
     let scheme = front.rsplit(|c| !is_scheme_char(c)).next()?;
     url::password_span(rest, url::takes_password_alone(scheme))
 }

@@ -44,7 +44,7 @@ use self::spans::{Secrets, mask_spans, shifted};
 use crate::system::shell;
 
 pub(crate) use frozen::line_for_job_id;
-pub(crate) use logins::{is_url, password_after};
+pub(crate) use logins::{is_url, password_span_after_scheme};
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 8;
@@ -97,7 +97,7 @@ fn mask_words(words: &[String], search: Search) -> Vec<String> {
     for word in words {
         let secrets = secrets_in_argument(word, word, &arguments, search);
         masked.push(mask_spans(word, secrets));
-        arguments.remember(word, word);
+        arguments.remember_word(word, word);
     }
     masked
 }
@@ -209,7 +209,7 @@ fn assigns_variable(script: &str, at: usize) -> bool {
     let (name, value) = script.split_at(at);
     let value = value.trim_start_matches('"');
     let is_assignment = !name.starts_with('-') && name.ends_with('=');
-    is_assignment && value.starts_with('$') && is_usual_variable(value)
+    is_assignment && value.starts_with('$') && starts_with_usual_expansion(value)
 }
 
 /// Returns the value of `NAME=VALUE`, or else the whole word. In `--rsh='sshpass -p SECRET ssh'`,
@@ -231,11 +231,14 @@ fn secrets_in_parsed_script(
     let script = ParsedScript::read(text);
     let is_certain = certainty == Certainty::Certain;
     // A variable that the shell has yet to expand is no secret.
-    let is_variable = |at| script.expands_at(at) && (is_certain || is_usual_variable(&text[at..]));
+    let is_variable = |at| {
+        script.has_expansion_at(at) && (is_certain || starts_with_usual_expansion(&text[at..]))
+    };
 
     // A shell would tear a URL or JSON apart, so the text is also searched as a whole. What is quoted
     // is left to the search of its word, unless the quotes may be those of JSON.
-    let is_searched = |at| script.is_bare_at(at) || (!is_certain && text[at..].starts_with(':'));
+    let is_searched =
+        |at| script.is_unquoted_at(at) || (!is_certain && text[at..].starts_with(':'));
     let mut secrets = embedded::secrets_in_script(text, search.rules, is_searched);
     secrets.retain(|secret| !is_variable(secret.start));
     secrets.extend(secrets_in_logins(text));
@@ -254,9 +257,9 @@ fn secrets_in_parsed_script(
             }
 
             if search.is_stored {
-                arguments.allow_for_line_end(&word.value, written);
+                arguments.note_possible_line_end(&word.value, written);
             }
-            arguments.remember(&word.value, written);
+            arguments.remember_word(&word.value, written);
             read_until = word.span.end;
         }
     }
@@ -274,7 +277,7 @@ fn secrets_in_parsed_script(
 
 /// Returns whether an expansion at the beginning of a text is too usual to be a password, as
 /// `$TOKEN`, `${token}` and `$(cat file)` are.
-fn is_usual_variable(text: &str) -> bool {
+fn starts_with_usual_expansion(text: &str) -> bool {
     let Some(name) = text.strip_prefix('$') else {
         return true;
     };

@@ -129,7 +129,7 @@ pub(super) fn has_secret_stem(name: &str) -> bool {
 
 /// Returns whether the end of a name makes its value a secret.
 pub(super) fn has_secret_ending(name: &str, value: Value<'_>) -> bool {
-    if has_certain_ending(name) {
+    if has_certainly_secret_ending(name) {
         return true;
     }
 
@@ -151,7 +151,7 @@ pub(super) fn has_secret_ending(name: &str, value: Value<'_>) -> bool {
 }
 
 /// Returns whether a name is that of a secret, whatever its value is.
-fn has_certain_ending(name: &str) -> bool {
+fn has_certainly_secret_ending(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let joined = name.replace(['-', '_'], "");
 

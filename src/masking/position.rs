@@ -99,13 +99,13 @@ impl Position {
     }
 
     /// Returns whether the next word is an argument of a program that takes no password.
-    pub(super) fn is_in_file_tool(self) -> bool {
+    pub(super) fn is_in_passwordless_program(self) -> bool {
         matches!(self.spot, WordRole::InFind | WordRole::InFileTool)
     }
 
     /// Notes the brackets and redirections that a script has before the next word.
     pub(super) fn advance_past_separator(&mut self, separator: &str) {
-        let is_target = separator.contains(['<', '>']) && !self.is_in_file_tool();
+        let is_target = separator.contains(['<', '>']) && !self.is_in_passwordless_program();
         if separator.trim_end().ends_with('(') {
             *self = Self::default();
         } else if is_target || separator.contains(['(', ')']) {
@@ -129,19 +129,19 @@ impl Position {
             self.is_in_exec = true;
             self.spot = WordRole::Program;
         } else {
-            self.spot = self.spot.after(word, previous);
+            self.spot = self.spot.next_role(word, previous);
         }
     }
 }
 
 impl WordRole {
-    fn after(self, word: &str, previous: &str) -> Self {
+    fn next_role(self, word: &str, previous: &str) -> Self {
         match self {
             Self::Program | Self::AfterTime if is_time_field(word) => Self::AfterTime,
             Self::AfterTime if word == "root" => Self::Program,
             // This is also the name of a user.
             Self::AfterTime if word == "rsync" => Self::Unclear,
-            Self::Program | Self::AfterTime => Self::after_program(word),
+            Self::Program | Self::AfterTime => Self::role_after_program(word),
             Self::InLauncher(launcher, operands) => launcher.role_after(word, operands),
             Self::LauncherValue(launcher, operands) => Self::InLauncher(launcher, operands),
             Self::InDocker if word == "exec" => Self::InLauncher(&IN_CONTAINER, 1),
@@ -154,7 +154,7 @@ impl WordRole {
         }
     }
 
-    fn after_program(word: &str) -> Self {
+    fn role_after_program(word: &str) -> Self {
         if is_among(RESERVED, word) || is_assignment(word) {
             return Self::Program;
         }
@@ -201,7 +201,7 @@ impl LauncherSyntax {
 
         match operands.checked_sub(1) {
             Some(left) => WordRole::InLauncher(self, left),
-            None => WordRole::after_program(word),
+            None => WordRole::role_after_program(word),
         }
     }
 }

@@ -74,12 +74,12 @@ impl ParsedScript {
     }
 
     /// Returns whether a variable or a substitution begins at this offset.
-    pub(super) fn expands_at(&self, at: usize) -> bool {
+    pub(super) fn has_expansion_at(&self, at: usize) -> bool {
         self.expansions.binary_search(&at).is_ok()
     }
 
     /// Returns whether this offset is outside of all quotations and substitutions.
-    pub(super) fn is_bare_at(&self, at: usize) -> bool {
+    pub(super) fn is_unquoted_at(&self, at: usize) -> bool {
         !encloses(&self.quotations, at) && !encloses(&self.substitutions, at)
     }
 

@@ -49,7 +49,7 @@ fn describe_stop(ended: &Option<Ended>) -> String {
 }
 
 /// Explains why a job that has exited with 0 is no success.
-pub(crate) fn explain_cut_short(key: &Key) -> String {
+pub(crate) fn explain_cut_short_despite_exit_0(key: &Key) -> String {
     format!("the job under \"{key}\" was told to stop, so it does not count as done")
 }
 
@@ -77,7 +77,10 @@ mod tests {
             (of(Outcome::Timeout(Ended::Exited(1))), "the job took "),
             (of(Outcome::Unseen), "the job ended, "),
             (of(Outcome::Unproven(String::new())), "the lease could not "),
-            (explain_cut_short(&key), "the job was told to stop, "),
+            (
+                explain_cut_short_despite_exit_0(&key),
+                "the job was told to stop, ",
+            ),
         ] {
             assert!(reason.contains("\"report\""), "{reason}");
             let shown = without_key(&reason, &key);

@@ -66,7 +66,7 @@ impl<'a> ErrorMessage<'a> {
             .find(|&at| {
                 !input
                     .iter()
-                    .any(|text| continues_from_semicolon(text, &line[at..]))
+                    .any(|text| rest_repeats_tail_after_semicolon(text, &line[at..]))
             });
         let (problem, advice) = line.split_at(semicolon.unwrap_or(line.len()));
         Self::new(problem, advice)
@@ -85,7 +85,7 @@ impl<'a> ErrorMessage<'a> {
         let advice = sanitize(self.hint.as_deref().unwrap_or(self.advice));
         let advice = advice.trim_start_matches([';', ':', '.', ' ']);
         if !advice.is_empty() {
-            text += &paragraph_and_command("hint:", advice, columns);
+            text += &wrap_keeping_command_whole("hint:", advice, columns);
         }
         text
     }
@@ -98,22 +98,22 @@ impl fmt::Display for ErrorMessage<'_> {
 }
 
 /// Returns whether `rest` begins with all that `text` has from one of its semicolons on.
-fn continues_from_semicolon(text: &str, rest: &str) -> bool {
+fn rest_repeats_tail_after_semicolon(text: &str, rest: &str) -> bool {
     text.match_indices("; ")
         .any(|(at, _)| rest.starts_with(&text[at..]))
 }
 
 /// Returns the lines of a message that is no error, for a terminal.
-pub(super) fn lines_of_notice(message: &str, columns: usize) -> String {
+pub(super) fn wrap_notice(message: &str, columns: usize) -> String {
     let line = format!("dblock: {message}");
     if width(&line) <= columns {
         return line + "\n";
     }
-    paragraph_and_command("dblock:", message, columns)
+    wrap_keeping_command_whole("dblock:", message, columns)
 }
 
 /// Wraps a text. A command at its end stays whole, on a line of its own.
-fn paragraph_and_command(label: &str, text: &str, columns: usize) -> String {
+fn wrap_keeping_command_whole(label: &str, text: &str, columns: usize) -> String {
     match split_off_command(text) {
         (sentence, "") => wrap_paragraph(label, sentence, columns),
         (sentence, command) => format!("{} {command}\n", wrap_paragraph(label, sentence, columns)),
@@ -223,7 +223,7 @@ mod tests {
     fn a_notice_wraps_between_words_and_has_no_hint() {
         let notice = "it is resolved; it is due again tomorrow";
         assert_eq!(
-            lines_of_notice(notice, 30),
+            wrap_notice(notice, 30),
             "dblock: it is resolved; it is\n  due again tomorrow\n"
         );
     }
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_sentence_about_dblock_is_not_taken_for_a_command() {
         assert_eq!(
-            lines_of_notice("line 3: dblock would not start this job", 30),
+            wrap_notice("line 3: dblock would not start this job", 30),
             "dblock: line 3: dblock would\n  not start this job\n"
         );
     }
@@ -249,7 +249,7 @@ mod tests {
             for columns in 0..60 {
                 let lines = ErrorMessage::from_line(&line, &[]).lines(columns);
                 assert!(lines.contains(command), "{lines}");
-                assert!(lines_of_notice(&line, columns).contains(command));
+                assert!(wrap_notice(&line, columns).contains(command));
             }
         }
     }

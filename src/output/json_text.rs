@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::text::is_hidden;
+use super::text::is_invisible_or_unassigned;
 
 /// Returns `value` as indented JSON with a final newline.
 pub(crate) fn pretty_json(value: &impl Serialize) -> serde_json::Result<String> {
@@ -60,7 +60,7 @@ fn is_printable(c: char) -> bool {
     match c {
         '\n' => true,
         '\u{2028}' | '\u{2029}' => false,
-        _ => !c.is_control() && !is_hidden(c),
+        _ => !c.is_control() && !is_invisible_or_unassigned(c),
     }
 }
 

@@ -53,7 +53,8 @@ pub(crate) fn explain_skip(
             explain_not_run(key, start, &why)
         }
         SkipReason::TooLate => {
-            let why = "the run would start later than --wait allows; add --trigger manual to run it now";
+            let why =
+                "the run would start later than --wait allows; add --trigger manual to run it now";
             explain_not_run(key, start, why)
         }
         SkipReason::Resolved { by } => {
@@ -90,7 +91,7 @@ fn on_host_phrase(host: Option<&str>) -> String {
 }
 
 /// Explains why `--once` or `--order` does not run a job.
-pub(crate) fn explain_mark(mark: &Mark) -> String {
+pub(crate) fn explain_once_or_order_skip(mark: &Mark) -> String {
     let key = &mark.key;
     let who = mark.setter.describe_process();
     let ago = format_duration(mark.age);

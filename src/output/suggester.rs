@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::store_options::store_options;
 use super::text::{sanitize, shell_word};
-use crate::crontab::has_dated_release;
+use crate::crontab::has_dated_release_path;
 use crate::lock::Key;
 use crate::records::RunDetails;
 use crate::schedule::Every;
@@ -45,7 +45,7 @@ impl Suggester {
             return None;
         }
         // A fix comes with a new release, and this command would run the old one again.
-        if has_dated_release(job) || has_dated_release(line.directory) {
+        if has_dated_release_path(job) || has_dated_release_path(line.directory) {
             return None;
         }
 

@@ -112,7 +112,7 @@ pub(crate) fn sanitize(text: &str) -> String {
         match c {
             '\u{2028}' | '\u{2029}' => shown.push(' '),
             _ if c.is_control() => shown.push(' '),
-            _ if is_hidden(c) => shown.extend(c.escape_unicode()),
+            _ if is_invisible_or_unassigned(c) => shown.extend(c.escape_unicode()),
             _ => shown.push(c),
         }
     }
@@ -121,7 +121,7 @@ pub(crate) fn sanitize(text: &str) -> String {
 
 /// Returns whether a character is invisible, such as those that change the direction
 /// of text, or unassigned.
-pub(super) fn is_hidden(c: char) -> bool {
+pub(super) fn is_invisible_or_unassigned(c: char) -> bool {
     if c.is_ascii() || c.is_whitespace() {
         return false;
     }

@@ -157,7 +157,7 @@ impl Coverage {
 
     /// Returns whether the replaced lines were updated for the success with this token. Earlier
     /// versions and runs without `--every` succeed without updating them.
-    pub(crate) fn lines_know_of_success(&self, success: Token) -> bool {
+    pub(crate) fn are_replaced_lines_updated_for(&self, success: Token) -> bool {
         self.token == success.0
     }
 

@@ -45,7 +45,7 @@ impl JobRecords {
         let since = resolution
             .as_ref()
             .and_then(|resolution| resolution.since)
-            .or(row.since())
+            .or(row.last_success_or_creation())
             .unwrap_or(now)
             .min(now);
         let interval = resolution
@@ -160,7 +160,7 @@ impl JobRecords {
 
     /// Returns the due times that are known as that of the last success. Version 0.1 and runs without
     /// `--every` record none.
-    pub(crate) fn last_successful_dues(&self) -> [Option<HostTime>; 2] {
+    pub(crate) fn due_times_of_last_success(&self) -> [Option<HostTime>; 2] {
         if let Some(resolution) = &self.resolution {
             return [resolution.last_due, None];
         }
@@ -187,7 +187,7 @@ impl JobRecords {
         self.repeats.wait.map(Duration::from_millis)
     }
 
-    pub(crate) fn set_latest_start(&mut self, wait: Option<Duration>) {
+    pub(crate) fn set_wait_limit(&mut self, wait: Option<Duration>) {
         self.repeats.wait = wait.map(to_millis);
     }
 

@@ -17,7 +17,7 @@ const PAGE_OVERHEAD: usize = 110;
 /// The characters that an entry may use beside its key: at most 135 without its details.
 const ENTRY_OVERHEAD: usize = 285;
 
-/// The stable time that marks [fake flapping](LedgerEntry::fake_flapping). A job that really flaps never
+/// The stable time that marks [fake flapping](LedgerEntry::keep_open_for_old_versions). A job that really flaps never
 /// needs more than 12 hours.
 const FAKE_FLAPPING_MILLIS: u64 = 13 * 3_600_000;
 
@@ -137,7 +137,7 @@ impl LedgerEntry {
     }
 
     /// Returns how long the job has to be stable. That is zero until trouble has come back.
-    pub(crate) fn stability_needed(&self) -> Duration {
+    pub(crate) fn required_stable_time(&self) -> Duration {
         Duration::from_millis(self.details.stable_millis_needed)
     }
 
@@ -192,7 +192,7 @@ impl LedgerEntry {
     }
 
     /// Begins a stable time, unless one has begun. Returns its beginning.
-    pub(crate) fn note_stable(&mut self, since: StoreTime) -> StoreTime {
+    pub(crate) fn begin_or_keep_stable_time(&mut self, since: StoreTime) -> StoreTime {
         *self.details.stable_since.get_or_insert(since)
     }
 
@@ -210,14 +210,14 @@ impl LedgerEntry {
 
     /// Keeps a version that sees no trouble from ending the open incident. That version then treats
     /// the job as flapping, and waits for it to be stable. A job that really flaps needs no change.
-    pub(crate) fn fake_flapping(&mut self) {
+    pub(crate) fn keep_open_for_old_versions(&mut self) {
         if self.trouble.is_some() && self.details.stable_millis_needed == 0 {
             self.details.stable_millis_needed = FAKE_FLAPPING_MILLIS;
         }
     }
 
-    /// Undoes [`Self::fake_flapping`], and drops the stable time that such a version has begun.
-    pub(crate) fn clear_fake_flapping(&mut self) {
+    /// Undoes [`Self::keep_open_for_old_versions`], and drops the stable time that such a version has begun.
+    pub(crate) fn undo_keep_open_for_old_versions(&mut self) {
         if self.details.stable_millis_needed == FAKE_FLAPPING_MILLIS {
             self.details.stable_millis_needed = 0;
             self.details.stable_since = None;
@@ -622,11 +622,11 @@ mod tests {
     #[test]
     fn fake_flapping_is_stored_in_fields_that_earlier_versions_read() {
         let mut entry = failing(day(1));
-        entry.fake_flapping();
+        entry.keep_open_for_old_versions();
         let text = r#"{"trouble":"FAILING","at":86400000,"story":{"needed":46800000}}"#;
         assert_eq!(codec::encode(&entry), text);
-        entry.note_stable(day(2));
-        entry.clear_fake_flapping();
+        entry.begin_or_keep_stable_time(day(2));
+        entry.undo_keep_open_for_old_versions();
         assert_eq!(entry, failing(day(1)));
     }
 }

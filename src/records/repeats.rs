@@ -124,7 +124,7 @@ impl Repeats {
 
     /// Forgets all but the last invocations under `--at-most-once`, before the job is retired. A
     /// host may still be waiting for that due time.
-    pub(crate) fn retire(rows: &mut Rows, now: Now) {
+    pub(crate) fn prune_for_retirement(rows: &mut Rows, now: Now) {
         let begun = Self::read(rows).begun;
         if begun.is_empty() {
             rows.remove(&REPEATS_SLOT);

@@ -126,7 +126,7 @@ impl ScheduleRow {
 
     /// Returns the end of the last success, or else when the job became known. Returns `None` if
     /// the stored value is invalid.
-    pub(crate) fn since(&self) -> Option<StoreTime> {
+    pub(crate) fn last_success_or_creation(&self) -> Option<StoreTime> {
         self.0.grant_time()
     }
 
@@ -136,9 +136,9 @@ impl ScheduleRow {
     }
 
     /// Returns the host of the last success, if its dblock is too old to know `--grace`.
-    pub(crate) fn host_predating_grace(&self) -> Option<&str> {
+    pub(crate) fn host_without_grace_support(&self) -> Option<&str> {
         let host = self.last_success_host()?;
-        self.0.grant.owner.predates_grace().then_some(host)
+        self.0.grant.owner.predates_grace_option().then_some(host)
     }
 
     /// Returns a random number that changes with each success. Only a copy of this store has the same.
@@ -196,7 +196,7 @@ mod tests {
         let stored = &rows[&SCHEDULE_SLOT];
         let row = ScheduleRow::after_run(&rows, &run_that_exited_with(0), END);
         assert_eq!(row.last_success_host(), Some("web-1"));
-        assert_eq!(row.since(), Some(END.store_time()));
+        assert_eq!(row.last_success_or_creation(), Some(END.store_time()));
         assert_eq!(row.0.grant.token, Token(7));
         assert_ne!(row.0.grant.owner, stored.grant.owner);
         assert_eq!(row.period(), stored.ttl);

@@ -156,7 +156,7 @@ impl Service {
 
     /// Returns whether a holder has had time to report as the service, and has not. It may lack
     /// `--service`, or be unable to open its second connection.
-    pub(crate) fn is_unreported_holder(&self, lease: &Holder) -> bool {
+    pub(crate) fn is_holder_late_to_report(&self, lease: &Holder) -> bool {
         let is_known = self
             .runs()
             .any(|run| run.owner == lease.grant.owner.as_str());

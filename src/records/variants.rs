@@ -137,11 +137,11 @@ impl Variants {
     /// Returns the last due time at which any commands have differed.
     pub(crate) fn last_seen(&self) -> Option<HostTime> {
         let by_text = self.by_text.iter().map(|variant| variant.last).max();
-        by_text.max(self.last_seen_by_id())
+        by_text.max(self.last_seen_with_different_id())
     }
 
     /// Like `last_seen`, but only for commands that differ in more than a date or a long number.
-    pub(crate) fn last_seen_by_id(&self) -> Option<HostTime> {
+    pub(crate) fn last_seen_with_different_id(&self) -> Option<HostTime> {
         self.by_id.iter().map(|variant| variant.last).max()
     }
 

@@ -8,7 +8,7 @@ use super::decision::decide::{CheckIn, Decision, Stage, decide};
 use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
-use super::decision::progress::is_held_back;
+use super::decision::progress::is_blocked_or_leased;
 use super::decision::skip_reason::SkipReason;
 use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
@@ -71,7 +71,7 @@ fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
     let is_trial = start.trigger.is_manual() && !start.is_interval();
     let is_late = !start.is_near_due_time() && !start.is_on_time();
     (start.is_too_late(Duration::ZERO) && (is_trial || is_late))
-        || (is_trial && is_late && is_held_back(&answer.holders))
+        || (is_trial && is_late && is_blocked_or_leased(&answer.holders))
 }
 
 impl ScheduleState {
@@ -109,8 +109,9 @@ impl ScheduleState {
         self.forget_obsolete_report(&holders);
 
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
-        remarks.is_obstacle_reported =
-            gives_up && !start.trigger.is_manual() && self.has_reported_obstacle(&start, &holders);
+        remarks.is_obstacle_reported = gives_up
+            && !start.trigger.is_manual()
+            && self.test_and_set_obstacle_reported(&start, &holders);
 
         let skip_reason = decision.skip_reason.as_ref();
         start.admission.reports_interruption = skip_reason.is_some_and(SkipReason::is_out_of_tries)
@@ -129,11 +130,15 @@ impl ScheduleState {
 
     /// Returns whether another invocation has reported the block or the run that turns this one
     /// away. If not, records this invocation as the reporter.
-    fn has_reported_obstacle(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
+    fn test_and_set_obstacle_reported(
+        &mut self,
+        start: &ScheduledStart,
+        holders: &[Holder],
+    ) -> bool {
         if holders.iter().any(|row| row.state == State::Blocked) {
-            self.has_reported_block(start, holders)
+            self.test_and_set_block_reported(start, holders)
         } else {
-            self.has_reported_hang(start, holders)
+            self.test_and_set_hang_reported(start, holders)
         }
     }
 
@@ -153,7 +158,7 @@ impl ScheduleState {
         }
 
         let mut job = self.job.clone();
-        job.open_due_time(&answer.start);
+        job.mark_due_time_as_last_tried(&answer.start);
         job.records.finish_dead_run(&run, job.now);
         Some(job.records)
     }
@@ -174,7 +179,7 @@ impl ScheduledJob {
 
         if !is_manual {
             self.records.set_has_try_limit(limits_starts);
-            self.records.set_latest_start(start.policy.latest_start);
+            self.records.set_wait_limit(start.policy.latest_start);
             self.records
                 .set_preferred_host(start.policy.preferred_host.clone());
         }
@@ -280,7 +285,10 @@ mod tests {
             assert!(runs_at_most_once(&mut key, host, due_hour, hour));
         }
 
-        crate::records::Repeats::retire(&mut key.rows, crate::schedule::fixtures::now(245));
+        crate::records::Repeats::prune_for_retirement(
+            &mut key.rows,
+            crate::schedule::fixtures::now(245),
+        );
         crate::records::retire(&mut key.rows);
 
         assert!(!runs_at_most_once(&mut key, "b", 4, 5));

@@ -35,14 +35,14 @@ pub(crate) fn record_run_end(rows: &mut Rows, entry: &Entry, start: &ScheduledSt
     let success = row.token();
     if job.was_edited_during(entry) {
         job.records.write(row, rows, now);
-    } else if let Some(followed) = job.state_under_outdated_times(entry, start, &row, rows, now) {
+    } else if let Some(followed) = job.state_if_crontab_is_outdated(entry, start, &row, rows, now) {
         // If the deployment was aborted, the run's line stays in force, and may miss due times.
         if !start.trigger.is_manual() {
-            followed.add_line_to_replaced(&mut coverage, &job, success);
+            followed.track_line_as_replaced(&mut coverage, &job, success);
         }
         job.records.write(row, rows, now);
     } else {
-        job.write_with_times_of(start, row, rows, now);
+        job.write_adopting_schedule(start, row, rows, now);
     }
     coverage.write(rows, now);
 }
@@ -97,7 +97,7 @@ pub(crate) fn release(
 impl ScheduledJob {
     /// Returns whether the end of this run or of a later one is recorded, so that the entry adds nothing.
     fn is_stale_entry(&self, entry: &Entry, start: &ScheduledStart) -> bool {
-        let Some(tried) = self.tried_due_for(start) else {
+        let Some(tried) = self.tries_for_due_time(start) else {
             return false;
         };
 
@@ -109,10 +109,10 @@ impl ScheduledJob {
 
     /// Makes the invocation's due time the last tried one, so that the next result is recorded
     /// against it.
-    pub(super) fn open_due_time(&mut self, start: &ScheduledStart) {
+    pub(super) fn mark_due_time_as_last_tried(&mut self, start: &ScheduledStart) {
         // Each run after a success begins a new interval.
         let is_new_due_time = self
-            .tried_due_for(start)
+            .tries_for_due_time(start)
             .is_none_or(|tried| tried.is_done && start.is_interval());
         if is_new_due_time {
             self.records.set_last_tried_due(start.stamp());
@@ -126,8 +126,8 @@ impl ScheduledJob {
             self.begin_run(&mut start.clone(), entry.grant.token);
         }
 
-        self.withdraw_interruption(entry, start);
-        self.open_due_time(start);
+        self.uncount_interruption(entry, start);
+        self.mark_due_time_as_last_tried(start);
         self.records.finish_run(
             entry,
             start.due_at,
@@ -146,7 +146,7 @@ impl ScheduledJob {
 
     /// A run that reports its end after its lease has expired may already have a successor, which has
     /// counted it as interrupted. It must count only once.
-    fn withdraw_interruption(&mut self, entry: &Entry, start: &ScheduledStart) {
+    fn uncount_interruption(&mut self, entry: &Entry, start: &ScheduledStart) {
         let has_successor = self
             .records
             .run_for(start)
@@ -158,7 +158,7 @@ impl ScheduledJob {
     }
 
     /// Writes the records, and from now on expects the job at the times and with the grace of `start`.
-    fn write_with_times_of(
+    fn write_adopting_schedule(
         mut self,
         start: &ScheduledStart,
         mut row: ScheduleRow,
@@ -166,7 +166,7 @@ impl ScheduledJob {
         now: Now,
     ) {
         // The stored times will no longer be the declared ones.
-        if !self.has_times_of(start, &row) {
+        if !self.has_same_times_and_grace(start, &row) {
             self.records.forget_edit();
         }
 
@@ -177,7 +177,7 @@ impl ScheduledJob {
     }
 
     /// Returns whether an invocation has the stored times and the stored grace.
-    fn has_times_of(&self, start: &ScheduledStart, row: &ScheduleRow) -> bool {
+    fn has_same_times_and_grace(&self, start: &ScheduledStart, row: &ScheduleRow) -> bool {
         let has_same_times = match start.cron_expression() {
             Some(expression) => expression == row.cron_expression(),
             None => self.calendar.is_none() && self.interval() == start.period(),
@@ -205,7 +205,7 @@ impl ScheduledJob {
     /// |---|---|---|---|
     /// | 03:00, at 09:57 | hourly, at 10:00 | 03:00 and 11:00 | 03:00 |
     /// | 04:00, at 01:30 | 02:00, at 02:00 | 04:00 today and 02:00 tomorrow | 02:00 |
-    fn state_under_outdated_times(
+    fn state_if_crontab_is_outdated(
         &self,
         run: &Entry,
         start: &ScheduledStart,
@@ -216,14 +216,14 @@ impl ScheduledJob {
         let is_soon_after_edit =
             self.invocation_time_of(run) <= self.records.edited_at()? + DEPLOYMENT_WINDOW;
         let may_be_outdated = is_soon_after_edit || start.trigger.is_manual();
-        if !may_be_outdated || self.has_times_of(start, row) {
+        if !may_be_outdated || self.has_same_times_and_grace(start, row) {
             return None;
         }
 
         let (mut kept, mut followed) = (rows.clone(), rows.clone());
         self.records.clone().write(row.clone(), &mut kept, now);
         self.clone()
-            .write_with_times_of(start, row.clone(), &mut followed, now);
+            .write_adopting_schedule(start, row.clone(), &mut followed, now);
 
         let kept = ScheduleState::from_rows(&kept, now)?;
         ScheduleState::from_rows(&followed, now)
@@ -232,7 +232,7 @@ impl ScheduledJob {
 
     /// Returns whether the run for `due`, which ended at `end`, came from an outdated crontab line,
     /// so that the declared times were kept instead of its own.
-    pub(crate) fn kept_other_times_than(&self, due: HostTime, end: StoreTime) -> bool {
+    pub(crate) fn was_run_from_outdated_line(&self, due: HostTime, end: StoreTime) -> bool {
         let was_edited = self.records.edited_at().is_some_and(|edit| edit <= end);
         let calendar = self.calendar.as_ref();
         was_edited && calendar.is_some_and(|calendar| calendar.last_at_or_before(due) != due)

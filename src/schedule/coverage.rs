@@ -36,11 +36,13 @@ impl ScheduleState {
         }
 
         let mut lines = coverage.replaced_lines().to_vec();
-        if !coverage.lines_know_of_success(last_success) {
+        if !coverage.are_replaced_lines_updated_for(last_success) {
             // Some successes did not update this record, and only the last is known. So assume that every
             // due time before it had a success.
             for line in &mut lines {
-                line.advance_until(self.job.done_or_created_at().taken_as_host_time(), |_| true);
+                line.count_misses_until(self.job.done_or_created_at().taken_as_host_time(), |_| {
+                    true
+                });
             }
         }
         if let Some(replaced) = self.line_replaced_by(start) {
@@ -77,7 +79,7 @@ impl ScheduleState {
     }
 
     /// Tracks this state's line as a replaced one, because the store keeps the times of `declared`.
-    pub(super) fn add_line_to_replaced(
+    pub(super) fn track_line_as_replaced(
         &self,
         coverage: &mut Coverage,
         declared: &ScheduledJob,
@@ -137,7 +139,7 @@ impl ScheduleState {
         let records = self.job.records.due_times();
         let was_started = records.iter().any(|record| record.stamp.at == line.next);
         if !was_started && let Some(success) = self.job.last_success_before(start) {
-            line.advance_until(success, |_| true);
+            line.count_misses_until(success, |_| true);
         }
         Some(line)
     }
@@ -159,7 +161,7 @@ impl ScheduleState {
         // Lines that share runs also share gaps. Excuse due times in `gap`, to report them only
         // once.
         for line in lines {
-            line.advance_until(start.due_at, |other| {
+            line.count_misses_until(start.due_at, |other| {
                 gap.is_some_and(|gap| is_in_gap(other, gap))
             });
         }
@@ -170,7 +172,7 @@ impl ScheduleState {
     fn gap_of_replaced_line(&self, line: &ReplacedLine, start: &ScheduledStart) -> Option<Missed> {
         // This host may be in a different time zone from the host that last ran the line.
         let expected = ScheduledStart::starting_at(start.every.clone(), line.next);
-        let first = if line.next < expected.due_at + expected.spacing() / 2 {
+        let first = if line.next < expected.due_at + expected.distance_to_adjacent_due_time() / 2 {
             expected.due_at
         } else {
             expected.next
@@ -188,7 +190,7 @@ impl ScheduleState {
 /// Returns whether the due time of `start` lies in another line's gap, or near enough to share a run
 /// with its first or last due time.
 fn is_in_gap(start: &ScheduledStart, gap: Missed) -> bool {
-    let earliest = start.cover_window_start();
+    let earliest = start.earliest_run_that_counts();
     let latest = start.due_at + start.due_at.since(earliest);
     gap.last.taken_as_host_time() > earliest && gap.first.taken_as_host_time() < latest
 }
@@ -213,13 +215,13 @@ impl ReplacedLine {
     /// Returns how close to a due time another line's success must be to cover it. A job that was
     /// moved by a few hours and back has missed nothing, but Monday's run does not cover Sunday's.
     /// For lines that alternate, the limit is the one by which invocations share a run
-    /// (`ScheduledStart::cover_window_start`).
-    fn cover_distance(&self, start: &ScheduledStart) -> Duration {
-        let sharing_limit = start.due_at.since(start.cover_window_start());
+    /// (`ScheduledStart::earliest_run_that_counts`).
+    fn max_distance_to_covering_success(&self, start: &ScheduledStart) -> Duration {
+        let sharing_limit = start.due_at.since(start.earliest_run_that_counts());
         if self.alternates {
             sharing_limit
         } else {
-            sharing_limit.max(start.spacing().min(DAY) / 2 + MINUTE)
+            sharing_limit.max(start.distance_to_adjacent_due_time().min(DAY) / 2 + MINUTE)
         }
     }
 
@@ -235,7 +237,11 @@ impl ReplacedLine {
 
     /// Advances through this line's due times up to another line's `success`. A due time counts as missed
     /// unless that success covers it, or it `is_excused`.
-    fn advance_until(&mut self, success: HostTime, is_excused: impl Fn(&ScheduledStart) -> bool) {
+    fn count_misses_until(
+        &mut self,
+        success: HostTime,
+        is_excused: impl Fn(&ScheduledStart) -> bool,
+    ) {
         let Some(calendar) = self.calendar() else {
             return;
         };
@@ -243,7 +249,7 @@ impl ReplacedLine {
         let mut start = ScheduledStart::starting_at(Every::Calendar(calendar.clone()), self.next);
         start.policy.grace = self.grace();
         for _ in 0..MISSED_MAX {
-            let reach = self.cover_distance(&start);
+            let reach = self.max_distance_to_covering_success(&start);
             if success <= start.due_at - reach {
                 self.next = start.due_at;
                 return;

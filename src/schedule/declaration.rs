@@ -172,14 +172,14 @@ pub(crate) fn declare(
         records.note_edit(now.store_time());
     }
     records.set_grace(job.grace);
-    records.set_latest_start(job.latest_start);
+    records.set_wait_limit(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
 
     if let Some(mut declared) = ScheduleState::from_rows(rows, now) {
         if has_new_times {
             declared.forget_that_line_was_replaced();
         }
-        declared.keep_due_time_in_maintenance(&stored);
+        declared.extend_maintenance_after_zone_change(&stored);
         declared.coverage.write(rows, now);
     }
 }
@@ -348,7 +348,7 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "web-1", "CRON_TZ=UTC 0 12 * * *", 140);
         assert!(key.state(140).job.is_overdue());
-        assert_eq!(key.state(140).job.coming_due_time(), at(720));
+        assert_eq!(key.state(140).job.next_future_due_time(), at(720));
     }
 
     #[test]

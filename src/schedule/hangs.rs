@@ -13,13 +13,18 @@ impl ScheduleState {
     /// Clears the record of a report once the block is gone, or the run has finished or been replaced.
     pub(super) fn forget_obsolete_report(&mut self, holders: &[Holder]) {
         let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
-        self.coverage
-            .forget_run_report(|run| interrupted != Some(run) && !is_in_force(run, holders));
+        self.coverage.forget_run_report(|run| {
+            interrupted != Some(run) && !token_still_holds_key(run, holders)
+        });
     }
 
     /// Returns whether another invocation has recently reported the run that holds the key. If not,
     /// records this invocation as the reporter.
-    pub(super) fn has_reported_hang(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
+    pub(super) fn test_and_set_hang_reported(
+        &mut self,
+        start: &ScheduledStart,
+        holders: &[Holder],
+    ) -> bool {
         let Some(run) = renewing_run(holders) else {
             return false;
         };
@@ -55,7 +60,7 @@ impl ScheduleState {
 }
 
 /// Returns whether the lease or the block with this token still holds the key.
-fn is_in_force(token: Token, holders: &[Holder]) -> bool {
+fn token_still_holds_key(token: Token, holders: &[Holder]) -> bool {
     holders
         .iter()
         .filter(|row| row.state.is_live() || row.state == State::Blocked)

@@ -17,8 +17,8 @@ impl JobIdentity {
     /// `command` is the same as for [`Origin::new`]. Only its checksum is kept.
     pub(crate) fn new(who: &Claimant, command: &str, schema: Option<&str>) -> Self {
         let schema = non_default_schema(schema);
-        let constant =
-            constant_part(&fit_to_column(command), &who.host) + schema.unwrap_or_default();
+        let constant = without_host_and_long_numbers(&fit_to_column(command), &who.host)
+            + schema.unwrap_or_default();
         Self {
             id: crc32fast::hash(constant.as_bytes()),
             command: shortened(&who.command, COMMAND_MAX),
@@ -77,7 +77,7 @@ fn without_domain(host: &str) -> &str {
 
 /// Removes what differs between the invocations of one job: the host's name, and dates, times and
 /// other long numbers.
-fn constant_part(command: &str, host: &str) -> String {
+fn without_host_and_long_numbers(command: &str, host: &str) -> String {
     without_numbers(&without_host(command, host), is_long_number)
 }
 

@@ -83,7 +83,7 @@ impl ScheduleState {
         // The last due time that a run has outlasted usually gets the next run.
         if let Some(overrun) = &mut overrun
             && let Some(open) = overrun.open.take()
-            && distance(open, start.due_at) < start.spacing() / 2
+            && distance(open, start.due_at) < start.distance_to_adjacent_due_time() / 2
         {
             overrun.skipped.take_if(|skipped| *skipped == open);
             overrun.count = overrun.count.saturating_sub(1);
@@ -131,7 +131,9 @@ fn expects_overrun(start: &ScheduledStart, run: &Entry, duration: Duration) -> b
         .owner
         .time_limit()
         .is_some_and(|limit| limit.is_own);
-    start.spacing() < HOUR || has_timeout || start.policy.grace >= Some(duration)
+    start.distance_to_adjacent_due_time() < HOUR
+        || has_timeout
+        || start.policy.grace >= Some(duration)
 }
 
 #[cfg(test)]

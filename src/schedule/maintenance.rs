@@ -69,7 +69,7 @@ impl ScheduleState {
     /// A change of time zone moves the due times, and may move an excused one to before the window.
     /// Cron still used the times from `before` the change, so this extends the window to keep that
     /// due time excused.
-    pub(super) fn keep_due_time_in_maintenance(&mut self, before: &Self) {
+    pub(super) fn extend_maintenance_after_zone_change(&mut self, before: &Self) {
         let old = before.job.first_open_due_time();
         let new = self.job.first_open_due_time();
         if let Some(mut maintenance) = self.coverage.maintenance()
@@ -121,7 +121,7 @@ impl ScheduleState {
 
     /// Returns whether another invocation has reported the block. If not, records this one as the
     /// reporter. A block without an end is reported again each day.
-    pub(super) fn has_reported_block(
+    pub(super) fn test_and_set_block_reported(
         &mut self,
         start: &ScheduledStart,
         holders: &[Holder],
@@ -167,8 +167,8 @@ impl ScheduleState {
     ) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.last_open_due_time(end)?;
-        let has_had_its_run =
-            job.may_have_begun(due, job.now) && (is_running || job.failed_at() >= Some(due));
+        let has_had_its_run = job.could_run_count_for_due_time(due, job.now)
+            && (is_running || job.failed_at() >= Some(due));
         if end > job.end_of_wait(due) || has_had_its_run {
             return None;
         }

@@ -51,7 +51,7 @@ impl ScheduleState {
         // A host with a fast clock may have finished before that due time.
         let by_fast_clock = at + default_grace(job.period(job.first_open_due_time()));
         if resolution.is_some_and(|resolution| resolution.at >= at)
-            && !job.may_have_begun(job.first_open_due_time(), by_fast_clock)
+            && !job.could_run_count_for_due_time(job.first_open_due_time(), by_fast_clock)
         {
             return false;
         }
@@ -163,7 +163,7 @@ impl ScheduleState {
         let first = match start.calendar() {
             Some(calendar) => self
                 .first_due_time_in_own_zone(calendar)
-                .or_else(|| self.started_due_time_before(start))
+                .or_else(|| self.attempted_but_missed_due_time(start))
                 .unwrap_or_else(|| calendar.next_after(open.just_before())),
             None => open,
         };
@@ -182,7 +182,7 @@ impl ScheduleState {
 
     /// Returns the first due time without a success, if a host has started the job for it, and the due time
     /// of `start` is too far away to replace it. Such a due time stays missed even if the line is edited.
-    fn started_due_time_before(&self, start: &ScheduledStart) -> Option<StoreTime> {
+    fn attempted_but_missed_due_time(&self, start: &ScheduledStart) -> Option<StoreTime> {
         let first = self.job.first_open_in_current_schedule();
         let records = self.job.records.due_times();
         let was_started = records
@@ -241,7 +241,7 @@ impl ScheduledStart {
     /// Returns whether this invocation's due time is close enough to replace `old`, a due time from
     /// before an edit.
     fn replaces_due_time(&self, old: StoreTime) -> bool {
-        self.due_at.taken_as_store_time() <= old + self.spacing() / 2
+        self.due_at.taken_as_store_time() <= old + self.distance_to_adjacent_due_time() / 2
     }
 }
 
@@ -259,7 +259,7 @@ impl Missed {
     pub(super) fn before_start(first: StoreTime, start: &ScheduledStart) -> Option<Self> {
         Self::from_range(
             first,
-            start.cover_window_start().taken_as_store_time(),
+            start.earliest_run_that_counts().taken_as_store_time(),
             &start.every,
         )
     }

@@ -25,7 +25,7 @@ impl ScheduledJob {
     pub(crate) fn is_own_success_or_resolution(&self, entry: &Entry) -> bool {
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
         let may_be_job =
-            entry.grant.owner.predates_grace() || !self.is_other_command(&entry.claimant);
+            entry.grant.owner.predates_grace_option() || !self.is_other_command(&entry.claimant);
         (entry.succeeded() && may_be_job) || entry.resolution_reason().is_some()
     }
 }
@@ -33,7 +33,7 @@ impl ScheduledJob {
 impl ScheduleState {
     /// Returns the moment up to which scheduled runs, gaps, edits and maintenance account for all
     /// due times. Returns `None` if the job has never succeeded, or has been resolved since.
-    pub(crate) fn accounted_until(&self) -> Option<StoreTime> {
+    pub(crate) fn due_times_accounted_until(&self) -> Option<StoreTime> {
         let records = &self.job.records;
         if records.last_success.is_none() || records.resolution.is_some() {
             return None;
@@ -54,7 +54,7 @@ impl ScheduleState {
     }
 
     /// Returns the due times after a `moment` that would be overdue without the last success.
-    pub(crate) fn due_times_covered_after(&self, moment: StoreTime) -> Option<Missed> {
+    pub(crate) fn due_times_hidden_by_last_success(&self, moment: StoreTime) -> Option<Missed> {
         let job = &self.job;
         let first = job.next_due(moment);
         let end = job.done_or_created_at().min(job.now - job.grace(first));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
-use super::decision::progress::{is_held_back, may_have_processes};
+use super::decision::progress::{is_blocked_or_leased, may_have_processes};
 use super::decision::start::Trigger;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
@@ -68,8 +68,9 @@ impl ScheduledJob {
     pub(crate) fn needs_resolving(&self, holders: &[Holder]) -> bool {
         let has_died =
             |row: &Holder| row.state == State::Expired && self.is_lease_of_job(row, None);
-        let is_hindered =
-            is_held_back(holders) || self.last_run_has_no_result() || holders.iter().any(has_died);
+        let is_hindered = is_blocked_or_leased(holders)
+            || self.last_run_has_no_result()
+            || holders.iter().any(has_died);
 
         let is_due = self.first_open_due_time() <= self.now
             || self.open_replaced_due_times().next().is_some();
@@ -87,12 +88,13 @@ impl ScheduledJob {
         let latest = ScheduledStart::starting_at(self.every(), at.taken_as_host_time());
 
         let has_died = |row: &Holder| {
-            row.state == State::Expired && self.is_lease_for(&latest, row, self.now.since(at))
+            row.state == State::Expired
+                && self.is_lease_for_due_time(&latest, row, self.now.since(at))
         };
-        let was_tried = self.tried_due_for(&latest).is_some()
+        let was_tried = self.tries_for_due_time(&latest).is_some()
             || self.records.run_for(&latest).is_some()
             || holders.iter().any(has_died);
-        if was_tried || is_held_back(holders) || self.is_past_grace(at, self.now) {
+        if was_tried || is_blocked_or_leased(holders) || self.is_past_grace(at, self.now) {
             latest
         } else {
             ScheduledStart::starting_at(self.every(), latest.previous)

@@ -72,7 +72,7 @@ impl ScheduleState {
             job: ScheduledJob::read(row, rows, now),
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
-            old_host: row.host_predating_grace().map(str::to_owned),
+            old_host: row.host_without_grace_support().map(str::to_owned),
             fingerprint: row.fingerprint(),
             answer: None,
         };
@@ -88,7 +88,7 @@ impl ScheduleState {
     }
 
     /// Re-evaluates the run in progress, allowing for the `longest` recent success in the history.
-    pub(crate) fn allow_for_history(&mut self, longest: Option<Duration>, holders: &[Holder]) {
+    pub(crate) fn reassess_run_duration(&mut self, longest: Option<Duration>, holders: &[Holder]) {
         self.job.longest_success = self.job.longest_success.max(longest);
         self.job.note_holders(holders);
     }
@@ -130,7 +130,7 @@ impl ScheduleState {
 
     /// Returns whether the invocation that has checked in will poll. If so, it should close its
     /// connection.
-    pub(crate) fn polls(&self) -> bool {
+    pub(crate) fn will_poll(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.polls)
     }
 }

@@ -40,13 +40,13 @@ impl Address {
         let url = converted.as_deref().unwrap_or(url);
 
         let Some((written_scheme, rest)) = url.split_once(':') else {
-            return Err(with_expected_forms("not a store URL"));
+            return Err(error_with_expected_forms("not a store URL"));
         };
         let scheme = &*canonical_scheme(written_scheme);
-        let mut address = Self::matching(|backend| {
+        let mut address = Self::for_first_matching_kind(|backend| {
             backend.scheme == scheme || backend.tls_scheme == Some(scheme)
         })
-        .ok_or_else(|| with_expected_forms("unknown scheme"))?;
+        .ok_or_else(|| error_with_expected_forms("unknown scheme"))?;
         if address.backend.tls_scheme == Some(scheme) {
             // The URL's own ssl-mode overrides this.
             let mode = "verify-identity";
@@ -56,7 +56,7 @@ impl Address {
         let rest = match address.login() {
             // The name of an existing lock file may contain a `?`, or end with a space.
             Login::None => rest.to_owned(),
-            _ => address.take_extras(rest.trim_end(), origin)?,
+            _ => address.take_extra_parameters(rest.trim_end(), origin)?,
         };
         let driver = address.backend.driver()?;
         for (field, text) in (driver.read_url)(&rest)? {
@@ -66,7 +66,7 @@ impl Address {
     }
 
     /// Reads the parameters that are not a [`Field`], and returns the URL without them.
-    fn take_extras(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
+    fn take_extra_parameters(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
         let Some((place, query)) = split_query(url) else {
             return Ok(url.to_owned());
         };
@@ -89,7 +89,7 @@ impl Address {
     }
 
     /// Returns whether a text is a connection string of libpq, such as `host=db dbname=ops`.
-    pub(crate) fn has_keywords(text: &str) -> bool {
+    pub(crate) fn is_libpq_connection_string(text: &str) -> bool {
         keywords::to_url(text).is_some()
     }
 
@@ -105,19 +105,19 @@ impl Address {
     /// configure, without any fields yet.
     #[must_use]
     pub fn of_option_files() -> Option<Self> {
-        Self::matching(|backend| backend.login == Login::OptionFiles)
+        Self::for_first_matching_kind(|backend| backend.login == Login::OptionFiles)
     }
 
     /// Returns the address of the embedded store in the file `path`, unless the
     /// path is not UTF-8.
     #[must_use]
     pub fn embedded(path: &Path, origin: &str) -> Option<Self> {
-        let mut address = Self::matching(|backend| backend.login == Login::None)?;
+        let mut address = Self::for_first_matching_kind(|backend| backend.login == Login::None)?;
         address.fields.set(Field::Path, path.to_str()?, origin);
         Some(address)
     }
 
-    fn matching(which: impl Fn(&StoreKind) -> bool) -> Option<Self> {
+    fn for_first_matching_kind(which: impl Fn(&StoreKind) -> bool) -> Option<Self> {
         let backend = BACKENDS.iter().find(|backend| which(backend))?;
         let fields = Fields::default();
         Some(Self { backend, fields })
@@ -156,7 +156,7 @@ fn trim_url(url: &str) -> &str {
     url.strip_prefix("jdbc:").unwrap_or(url)
 }
 
-fn with_expected_forms(problem: &str) -> UrlError {
+fn error_with_expected_forms(problem: &str) -> UrlError {
     let forms: Vec<_> = BACKENDS.iter().map(|backend| backend.form).collect();
     UrlError::new(format!("{problem}: expected {}", forms.join(" or ")))
 }

@@ -134,7 +134,7 @@ pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -
 )]
 pub fn fence(table: &str, grant: &Grant) -> Option<String> {
     #[cfg(feature = "mysql")]
-    return Some(super::mysql::fence(table, grant));
+    return Some(super::mysql::fence_sql(table, grant));
     #[cfg(not(feature = "mysql"))]
     None
 }

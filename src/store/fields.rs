@@ -72,7 +72,7 @@ impl Fields {
     /// Returns the source of a field's value.
     #[must_use]
     pub fn origin(&self, field: Field) -> Option<&str> {
-        self.with_origin(field).map(|(_, origin)| origin)
+        self.text_and_origin(field).map(|(_, origin)| origin)
     }
 }
 
@@ -96,14 +96,14 @@ impl Fields {
     }
 
     /// Returns a value and its source.
-    pub(crate) fn with_origin(&self, field: impl Into<AnyField>) -> Option<(&str, &str)> {
+    pub(crate) fn text_and_origin(&self, field: impl Into<AnyField>) -> Option<(&str, &str)> {
         let value = self.values.get(&field.into())?;
         Some((&value.text, &value.origin))
     }
 
     /// Returns a value, even an empty one.
     pub(crate) fn text(&self, field: impl Into<AnyField>) -> Option<&str> {
-        self.with_origin(field).map(|(text, _)| text)
+        self.text_and_origin(field).map(|(text, _)| text)
     }
 
     /// Returns a value, unless it is empty.
@@ -133,7 +133,7 @@ impl Fields {
     ) -> UrlError {
         let field = field.into();
         let name = field.name();
-        match self.with_origin(field) {
+        match self.text_and_origin(field) {
             Some((_, origin)) => UrlError::with_known_source(format!("{name} ({origin}): {why}")),
             None => UrlError::new(format!("{name}: {why}")),
         }

@@ -11,10 +11,10 @@ pub(super) fn to_url(text: &str) -> Option<Result<String, &'static str>> {
     if !COMMON_KEYWORDS.contains(&first_keyword.trim()) {
         return None;
     }
-    Some(convert(text))
+    Some(keywords_to_url(text))
 }
 
-fn convert(mut rest: &str) -> Result<String, &'static str> {
+fn keywords_to_url(mut rest: &str) -> Result<String, &'static str> {
     let mut pairs = Vec::new();
     while !rest.trim().is_empty() {
         let (keyword, after_keyword) =

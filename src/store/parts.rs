@@ -230,7 +230,7 @@ impl<B: Backend> Store for B {
         let state = ScheduleState::choose_quorum_answer(states)
             .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
 
-        if state.polls() {
+        if state.will_poll() {
             self.pause_until_next_poll();
         }
         Ok(state)

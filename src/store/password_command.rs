@@ -47,7 +47,7 @@ impl PasswordCommand {
     }
 
     /// Returns whether a login has needed the password since the last call.
-    pub(crate) fn take_was_needed(&self) -> bool {
+    pub(crate) fn take_password_needed_flag(&self) -> bool {
         std::mem::take(&mut self.state().was_needed)
     }
 

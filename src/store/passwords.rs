@@ -11,7 +11,7 @@ impl Passwords {
             .0
             .lines()
             .filter(|line| !line.starts_with('#'))
-            .find_map(|line| after_login(line, login))?;
+            .find_map(|line| rest_of_matching_line(line, login))?;
 
         let (password, _) = split_field(rest);
         if password.is_empty() {
@@ -22,7 +22,7 @@ impl Passwords {
 }
 
 /// Returns the rest of a line if its first four fields match. The field `*` matches anything.
-fn after_login<'a>(mut line: &'a str, login: [&str; 4]) -> Option<&'a str> {
+fn rest_of_matching_line<'a>(mut line: &'a str, login: [&str; 4]) -> Option<&'a str> {
     for wanted in login {
         let (text, rest) = split_field(line);
         if text != wanted && !line.starts_with("*:") {

@@ -25,7 +25,7 @@ pub(super) fn set_ignored(number: i32, ignored: bool) -> io::Result<sigaction> {
 }
 
 /// Calls `send` with the signal temporarily reset to its default action.
-pub(super) fn with_default(number: i32, send: fn(i32)) {
+pub(super) fn send_with_default_action(number: i32, send: fn(i32)) {
     let previous = set_ignored(number, false).ok();
     send(number);
     swap_action(number, previous.as_ref()).ok();

@@ -62,7 +62,7 @@ pub(crate) fn join(child: Pid) {
 
 /// Moves this process into its own group, out of reach of signals to dblock's group, and makes it a
 /// subreaper, which inherits its orphaned descendants.
-pub(crate) fn detach() -> io::Result<()> {
+pub(crate) fn become_group_leader_and_subreaper() -> io::Result<()> {
     unistd::setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
     nix::sys::prctl::set_child_subreaper(true)?;
     signals::heed_children()

@@ -87,13 +87,13 @@ const FOR_A_JOB: [RequiredCall; 5] = [
 ];
 
 /// Checks that a lease can be held on this kernel.
-pub(crate) fn check_for_a_lease() -> Result<(), RefusedCall> {
+pub(crate) fn check_lease_syscalls() -> Result<(), RefusedCall> {
     FOR_A_LEASE.iter().try_for_each(RequiredCall::check)
 }
 
 /// Checks that a job can run under a lease on this kernel.
-pub(crate) fn check_for_a_job() -> Result<(), RefusedCall> {
-    check_for_a_lease()?;
+pub(crate) fn check_job_syscalls() -> Result<(), RefusedCall> {
+    check_lease_syscalls()?;
     FOR_A_JOB.iter().try_for_each(RequiredCall::check)
 }
 

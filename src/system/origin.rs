@@ -81,7 +81,7 @@ pub(crate) fn prevent_core_dumps() {
 
 /// Restores the original SIGPIPE and SIGXFSZ dispositions and core file limits, in a child
 /// between fork and exec. Async-signal-safe.
-pub(crate) fn restore() -> io::Result<()> {
+pub(crate) fn restore_signals_and_core_limit() -> io::Result<()> {
     set_ignored(libc::SIGPIPE, pipe_was_ignored())?;
     set_ignored(libc::SIGXFSZ, file_size_was_ignored())?;
     if let Some((soft, hard)) = CORE_LIMITS.get() {

@@ -19,7 +19,7 @@ use nix::unistd::Pid;
 use signal_hook::iterator::backend::SignalDelivery;
 use signal_hook::iterator::exfiltrator::SignalOnly;
 
-use crate::system::disposition::{is_ignored, set_ignored, with_default};
+use crate::system::disposition::{is_ignored, send_with_default_action, set_ignored};
 use crate::system::origin;
 
 /// A signal that dblock forwards or handles.
@@ -207,7 +207,7 @@ impl Inherited {
     pub fn restore(self) -> io::Result<()> {
         set_ignored(libc::SIGCHLD, self.child_ignored)?;
         sigprocmask(SigmaskHow::SIG_SETMASK, Some(&self.mask), None)?;
-        origin::restore()
+        origin::restore_signals_and_core_limit()
     }
 }
 
@@ -256,18 +256,18 @@ pub fn die_of(number: i32) {
 /// Stops this process with a job control signal until it is continued. Returns immediately in an
 /// orphaned process group, where the kernel discards these signals.
 pub fn stop_self(number: i32) {
-    with_default(number, unblock_and_raise);
+    send_with_default_action(number, unblock_and_raise);
 }
 
 /// Stops this process and the others in its process group, as the terminal would have
 /// done without dblock between it and the job.
 pub fn stop_group(number: i32) {
-    with_default(number, send_to_group);
+    send_with_default_action(number, send_to_group);
 }
 
 /// Continues the rest of this process's group, without invoking its own SIGCONT handler.
 pub fn continue_group() {
-    with_default(libc::SIGCONT, send_to_group);
+    send_with_default_action(libc::SIGCONT, send_to_group);
 }
 
 /// Sends a signal to the process group of this process, including itself.

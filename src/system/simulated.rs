@@ -54,7 +54,7 @@ thread_local! {
 }
 
 /// Makes this thread act as a process on a simulated host. `None` returns it to the real machine.
-pub(crate) fn enter(host: Option<Rc<RefCell<SimulatedHost>>>) {
+pub(crate) fn set_host_of_thread(host: Option<Rc<RefCell<SimulatedHost>>>) {
     CURRENT.set(host);
 }
 

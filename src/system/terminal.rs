@@ -83,7 +83,7 @@ fn is_pipe(stream: BorrowedFd<'_>) -> bool {
 }
 
 /// Returns whether standard input is a file or a pipe with text in it, as after a `%` in a crontab.
-pub(crate) fn has_input() -> bool {
+pub(crate) fn stdin_has_text() -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| false);
     let input = io::stdin();

@@ -86,7 +86,7 @@ mod tests {
         let limit = Some(Duration::from_secs(60));
         let summary_of = |row: Holder, limit| {
             let mut result = CheckResult::default();
-            result.add_rows(&overview_of(vec![row]), limit);
+            result.add_lease_warnings(&overview_of(vec![row]), limit);
             summary(&result)
         };
         let fine = "OK: no problems with the locks";
@@ -109,7 +109,7 @@ mod tests {
         let key = Key::new("k").expect("a key");
         let age = Duration::from_secs(26 * 3600);
         let mut result = CheckResult::default();
-        result.add_rows(&overview_of(vec![row(State::Expired, 1)]), None);
+        result.add_lease_warnings(&overview_of(vec![row(State::Expired, 1)]), None);
         result.add_success(&key, SuccessAge::Recent(None), None, None);
         assert_eq!(result.level(), Level::Warning);
         result.add_success(&key, SuccessAge::OlderThan(age, None), None, None);
@@ -121,7 +121,7 @@ mod tests {
              \"k\" has no successful run on record"
         );
         let mut result = CheckResult::default();
-        result.add_rows(&overview_of(vec![row(State::Expired, 1); 12]), None);
+        result.add_lease_warnings(&overview_of(vec![row(State::Expired, 1); 12]), None);
         let text = summary(&result);
         assert_eq!(text.matches("expired and").count(), 5, "{text}");
         assert!(text.ends_with("; and 7 more"), "{text}");

@@ -26,7 +26,7 @@ pub(super) fn outcome_label(entry: &Entry) -> String {
 
 /// Returns why a lease ended. If a program failed to start, earlier versions stored its name
 /// without masking secrets, so they are masked here.
-pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
+pub(super) fn full_end_reason(entry: &Entry) -> Option<String> {
     let text = entry.reason.as_ref()?;
     Some(match entry.ending {
         Ending::NotStarted => without_passwords(text),
@@ -36,7 +36,7 @@ pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
 
 /// Returns why a lease ended, without the key, which is shown next to it.
 pub(super) fn reason_without_key(entry: &Entry) -> Option<String> {
-    let whole = whole_reason(entry)?;
+    let whole = full_end_reason(entry)?;
     Some(end_reasons::without_key(&whole, &entry.grant.key))
 }
 

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use serde::Serialize;
 
-use super::endings::whole_reason;
+use super::endings::full_end_reason;
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Holder, Key, Kind, Owner, SLOTS_MAX, Skips, State,
     Token, Waiter, to_millis,
@@ -141,7 +141,7 @@ impl<'a> HistoryRow<'a> {
             outcome: entry.ending,
             status: entry.status,
             signal: entry.signal,
-            reason: whole_reason(entry),
+            reason: full_end_reason(entry),
             acquired_at: entry.acquired_at.and_then(rfc3339),
             ended_at: entry.ended_at.and_then(rfc3339),
             waited_ms: entry.waited.map(to_millis),

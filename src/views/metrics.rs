@@ -42,7 +42,7 @@ pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
     let mut metrics = liveness_metrics(true, overview.now);
     metrics.extend(total_metrics(overview, named));
     metrics.push(severity_metric(overview, named));
-    metrics.extend(miss_metrics(overview, named));
+    metrics.extend(missed_run_metrics(overview, named));
     if !named.is_empty() {
         metrics.extend(named_key_metrics(named));
     }
@@ -107,7 +107,7 @@ fn liveness_metrics(is_up: bool, now: HostTime) -> Vec<Metric> {
 }
 
 /// Returns the entries whose keys become labels: the first [`UNNAMED_KEYS_MAX`], and those that are named.
-fn entries_to_label<'a, T>(
+fn limit_key_cardinality<'a, T>(
     entries: Vec<(&'a Key, T)>,
     named: &[NamedKey<'_>],
 ) -> Vec<(&'a Key, T)> {
@@ -124,7 +124,7 @@ fn entries_to_label<'a, T>(
 /// severity of 0: the shipped rules assume that a diagnosis without a severity comes from an
 /// earlier version.
 fn severity_metric(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
-    let troubles = entries_to_label(overview.troubles(), named);
+    let troubles = limit_key_cardinality(overview.troubles(), named);
     let mut keys: BTreeSet<_> = troubles.into_iter().map(|(key, _)| key).collect();
     keys.extend(named.iter().map(|named| named.facts.key));
 
@@ -147,7 +147,7 @@ fn severity_metric(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
 }
 
 /// Returns the misses of the named keys, and of the keys with the latest misses.
-fn miss_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+fn missed_run_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let mut misses: Vec<_> = overview
         .schedules
         .iter()
@@ -157,7 +157,7 @@ fn miss_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
 
     let mut totals = Vec::new();
     let mut times = Vec::new();
-    for (key, missed) in entries_to_label(misses, named) {
+    for (key, missed) in limit_key_cardinality(misses, named) {
         totals.push(sample(&[("key", key)], missed.total));
         times.push(sample(&[("key", key)], format_timestamp(missed.last)));
     }
@@ -191,7 +191,7 @@ fn total_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         .filter(|schedule| schedule.job.is_overdue());
     let kinds =
         DiagnosisKind::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
-    let troubles = entries_to_label(overview.troubles(), named)
+    let troubles = limit_key_cardinality(overview.troubles(), named)
         .into_iter()
         .map(|(key, diagnosis)| sample(&[("key", key), ("diagnosis", &diagnosis.kind)], 1));
 

@@ -212,7 +212,11 @@ impl Outage {
         match self.lost_due_time(facts) {
             Some(due) if diagnosis.kind == DiagnosisKind::NotTried => {
                 let headline = format!("it was due at {}, but {outage}", facts.format_time(due));
-                Rerun::as_before(facts.last_runner()).diagnosis(facts, diagnosis.kind, &headline)
+                Rerun::as_same_user_and_host(facts.last_runner()).diagnosis(
+                    facts,
+                    diagnosis.kind,
+                    &headline,
+                )
             }
             _ => Diagnosis {
                 headline: format!("{}; {outage}", diagnosis.headline),

@@ -81,7 +81,7 @@ pub(in crate::alert) struct Restore<'a> {
 }
 
 impl Restore<'_> {
-    pub(in crate::alert) fn seen_elsewhere(noticed: StoreTime) -> Self {
+    pub(in crate::alert) fn noticed_by_other_host(noticed: StoreTime) -> Self {
         Self {
             noticed,
             success: None,

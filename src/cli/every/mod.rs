@@ -7,28 +7,28 @@ mod systemd;
 use std::time::Duration;
 
 use self::other_schedulers::translate;
-pub(crate) use self::random_times::earliest_times;
+pub(crate) use self::random_times::replace_random_with_earliest;
 use super::values::parse_up_to_a_year;
 use crate::durations::duration;
 use crate::schedule::Every;
 
 /// Parses a schedule in dblock's own form, or else in that of another scheduler.
 pub(crate) fn parse_every(text: &str) -> Result<Every, String> {
-    parse_own_form(text).or_else(|why| match translate(text.trim()) {
-        Some(translation) => parse_own_form(&translation?),
+    parse_cron_or_interval(text).or_else(|why| match translate(text.trim()) {
+        Some(translation) => parse_cron_or_interval(&translation?),
         None => Err(why),
     })
 }
 
-fn parse_own_form(text: &str) -> Result<Every, String> {
-    if looks_like_fields(text) {
+fn parse_cron_or_interval(text: &str) -> Result<Every, String> {
+    if looks_like_cron_fields(text) {
         text.trim().parse().map(Every::Calendar)
     } else {
         parse_interval(text).map(Every::Interval)
     }
 }
 
-fn looks_like_fields(text: &str) -> bool {
+fn looks_like_cron_fields(text: &str) -> bool {
     let starts_with_number = text.split_whitespace().next().is_some_and(is_numeric);
     text.contains(['*', '@', '=']) || (starts_with_number && duration(text).is_err())
 }

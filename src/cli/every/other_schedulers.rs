@@ -1,6 +1,6 @@
 //! Recognises the forms in which other schedulers write a schedule.
 
-use super::random_times::{earliest_times, is_random};
+use super::random_times::{is_random, replace_random_with_earliest};
 use super::systemd;
 
 /// Returns another scheduler's form in dblock's, or an error that says what to write instead.
@@ -31,7 +31,7 @@ fn advice_on_random_times(fields: &str) -> String {
     } else {
         "Jenkins' H"
     };
-    match earliest_times(fields) {
+    match replace_random_with_earliest(fields) {
         Ok((earliest, spread)) => format!(
             "{form} is a random time, but all hosts must use the same time; write '{earliest}' and add \
              --grace {}m",

@@ -29,11 +29,11 @@ pub(super) fn is_random(field: &str) -> bool {
 
 /// Replaces the random minutes and hours in five fields by their earliest values. Returns the
 /// fields, and how much later a start may come.
-pub(crate) fn earliest_times(fields: &str) -> Result<(String, Duration), String> {
+pub(crate) fn replace_random_with_earliest(fields: &str) -> Result<(String, Duration), String> {
     let mut earliest = Vec::new();
     let mut total_spread = Duration::ZERO;
     for (field, unit) in fields.split_whitespace().zip(UNITS) {
-        let (field, spread) = earliest_field(field, unit)?;
+        let (field, spread) = earliest_field_and_spread(field, unit)?;
         earliest.push(field);
         total_spread += spread;
     }
@@ -41,7 +41,10 @@ pub(crate) fn earliest_times(fields: &str) -> Result<(String, Duration), String>
 }
 
 /// Does the same for one field, which may be a list.
-fn earliest_field(field: &str, unit: Option<Unit>) -> Result<(String, Duration), &'static str> {
+fn earliest_field_and_spread(
+    field: &str,
+    unit: Option<Unit>,
+) -> Result<(String, Duration), &'static str> {
     let mut parts = Vec::new();
     let mut spread = Duration::ZERO;
     for part in field.split(',') {
@@ -51,7 +54,8 @@ fn earliest_field(field: &str, unit: Option<Unit>) -> Result<(String, Duration),
         }
 
         let unit = unit.ok_or("a random day would differ between hosts; choose a fixed day")?;
-        let (earliest, width) = earliest_value(part, unit.highest).ok_or("not a random range")?;
+        let (earliest, width) =
+            earliest_value_and_spread(part, unit.highest).ok_or("not a random range")?;
         parts.push(earliest);
         spread = spread.max(unit.duration * width);
     }
@@ -60,7 +64,7 @@ fn earliest_field(field: &str, unit: Option<Unit>) -> Result<(String, Duration),
 
 /// Reads `~`, `10~40`, `H` or `H(10-40)`, each with an optional step. Returns the earliest choice,
 /// and by how many units the latest one differs from it.
-fn earliest_value(part: &str, highest: u32) -> Option<(String, u32)> {
+fn earliest_value_and_spread(part: &str, highest: u32) -> Option<(String, u32)> {
     let (range, step) = match part.split_once('/') {
         Some((range, step)) => (range, Some(step)),
         None => (part, None),

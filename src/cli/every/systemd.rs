@@ -63,7 +63,7 @@ struct CalendarEvent<'a> {
 impl<'a> CalendarEvent<'a> {
     /// Takes the words of an event, up to its zone.
     fn read(words: &mut Peekable<SplitWhitespace<'a>>) -> Option<Self> {
-        let weekdays = words.peek().and_then(|word| weekday_field(word));
+        let weekdays = words.peek().and_then(|word| to_cron_weekday_field(word));
         if weekdays.is_some() {
             words.next();
         }
@@ -104,17 +104,17 @@ impl<'a> CalendarEvent<'a> {
 
         Some(format!(
             "{} {} {} {} {}",
-            number_field(minute, 59),
-            number_field(hour, 23),
-            number_field(day, 31),
-            number_field(month, 12),
+            to_cron_number_field(minute, 59),
+            to_cron_number_field(hour, 23),
+            to_cron_number_field(day, 31),
+            to_cron_number_field(month, 12),
             self.weekdays.as_deref().unwrap_or("*")
         ))
     }
 }
 
 /// Translates a list of numbers, ranges such as `6..8`, and repetitions such as `0/15`.
-fn number_field(text: &str, highest: u8) -> String {
+fn to_cron_number_field(text: &str, highest: u8) -> String {
     let parts = text.split(',').map(|part| match part.split_once('/') {
         Some((from, step)) if from.parse::<u8>().is_ok() => format!("{from}-{highest}/{step}"),
         _ => part.replace("..", "-"),
@@ -123,7 +123,7 @@ fn number_field(text: &str, highest: u8) -> String {
 }
 
 /// Reads `Mon..Fri` or `Sat,Sunday`, and returns a field of numbers.
-fn weekday_field(text: &str) -> Option<String> {
+fn to_cron_weekday_field(text: &str) -> Option<String> {
     let mut ranges = Vec::new();
     for range in text.replace("..", "-").split_terminator(',') {
         let numbers: Option<Vec<_>> = range.split('-').map(weekday_number).collect();

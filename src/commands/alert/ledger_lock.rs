@@ -82,10 +82,10 @@ impl LedgerLock {
 
     /// Renews the lease if that is due.
     pub(super) fn renew_if_due(&mut self) {
-        self.make_due_calls();
+        self.send_due_store_calls();
     }
 
-    fn make_due_calls(&mut self) {
+    fn send_due_store_calls(&mut self) {
         for call in self.renewer.due_calls(&mut self.lease, clock::now()) {
             let sent = clock::now();
             let reply = call.execute(&mut *self.store);
@@ -100,6 +100,6 @@ impl Drop for LedgerLock {
         self.lease
             .begin_release(End::Dropped, ReleaseReason::Voluntary, clock::now());
         // There is only one attempt. If it fails, the lease expires.
-        self.make_due_calls();
+        self.send_due_store_calls();
     }
 }

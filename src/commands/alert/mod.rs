@@ -133,7 +133,7 @@ impl Host {
             return Ok(None);
         }
 
-        self.recipient.note_success();
+        self.recipient.reset_daily_mail_after_delivery();
         result.map(Some)
     }
 
@@ -147,7 +147,7 @@ impl Host {
                 Err(error) => error.downcast::<StoreError>()?,
             };
 
-            self.adopt_other_runs_outage(round);
+            self.sync_outage_with_overlapping_run(round);
             let reading = Reading::StoreError(&error, clock::now());
             match round.plan(reading, clock::host_time()) {
                 RoundPlan::Retry => clock::pause(RETRY_PAUSE),
@@ -167,7 +167,7 @@ impl Host {
 
     /// Takes over what another run of this line has stored, if that has reported the outage meanwhile.
     /// A run tries for a minute, so the next one may start before it is done.
-    fn adopt_other_runs_outage(&self, round: &mut Round) {
+    fn sync_outage_with_overlapping_run(&self, round: &mut Round) {
         if !round.has_reported_outage()
             && let Some(since) = self.outage_mark.since()
             && let Some(memory_file) = &self.memory_file
@@ -232,7 +232,7 @@ impl Host {
         filter.former_keys = FormerKeys::FailedWithin(unreported_time);
         filter.purpose = Purpose::Diagnosis;
         let mut overview = read_overview_with_output(&mut self.session, filter)?;
-        if self.inherit_former_memory(round, &overview) {
+        if self.inherit_memory_of_former_store_address(round, &overview) {
             // Read again, because what to read depends on the host's memory.
             return self.read_and_plan(round, filter);
         }
@@ -284,7 +284,11 @@ impl Host {
 
     /// Inherits the `HostMemory` saved for the store's former address. Returns whether one was
     /// found.
-    fn inherit_former_memory(&self, round: &mut Round, overview: &Overview) -> bool {
+    fn inherit_memory_of_former_store_address(
+        &self,
+        round: &mut Round,
+        overview: &Overview,
+    ) -> bool {
         let read_others = || match &self.memory_file {
             Some(file) => file.memories_at_other_addresses(),
             None => Vec::new(),
@@ -356,7 +360,11 @@ impl Effects for Host {
             .deliver(&message, || renew_lock_if_due(&mut self.lock))
     }
 
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
+    fn amend_rows(
+        &mut self,
+        key: &Key,
+        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<(), Error> {
         renew_lock_if_due(&mut self.lock);
         self.session.ask(|store| store.amend(key, rule))
     }
@@ -389,7 +397,7 @@ impl Effects for Host {
         self.lock = None;
     }
 
-    fn warn_of_repetition(&mut self, error: &Error) {
+    fn warn_of_repeated_alerts(&mut self, error: &Error) {
         self.session.console.warn(&format_args!(
             "warning: the message was delivered, but may be repeated: {error:#}"
         ));

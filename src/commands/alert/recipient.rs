@@ -127,7 +127,7 @@ impl Recipient {
 
     /// Resets the daily mail limit after a successful round. A round with no delivery does not count,
     /// because it does not show that `--command` works.
-    pub(super) fn note_success(&self) {
+    pub(super) fn reset_daily_mail_after_delivery(&self) {
         if self.has_delivered
             && let Some(mail) = &self.mail
         {
@@ -170,7 +170,7 @@ impl Recipient {
             None
         };
 
-        let hook = RunningHook::start_with(
+        let hook = RunningHook::start_with_streams(
             text.into(),
             held_output.as_ref(),
             COMMAND_TIMEOUT,

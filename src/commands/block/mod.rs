@@ -50,7 +50,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     };
     // `block report --wait` would exit with 0 while `report-93ae` still runs, and a deployment would
     // take that for the end of the job.
-    if let Ok(Some(meant)) = running_job_with_name(&mut session, key) {
+    if let Ok(Some(meant)) = running_job_key_for_short_name(&mut session, key) {
         let text = format!(
             "\"{meant}\" is running, and is not blocked; if you mean that job, use its whole key"
         );
@@ -61,12 +61,12 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
         }
         console.notice(&text);
     }
-    wait::until_free(&mut session, &[key], limit)
+    wait::wait_until_free(&mut session, &[key], limit)
 }
 
 /// Returns the key of a running scheduled job that an unknown `name` stands for, such as
 /// `report-93ae` for `report`. `dblock crontab` makes such keys.
-fn running_job_with_name(session: &mut Session, name: &Key) -> Result<Option<Key>, Error> {
+fn running_job_key_for_short_name(session: &mut Session, name: &Key) -> Result<Option<Key>, Error> {
     if !is_unknown(session, name)? {
         return Ok(None);
     }
@@ -171,7 +171,9 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     put_off::report_delayed_runs(&mut session, &blocked, args.length);
 
     match options.wait {
-        Some(limit) => wait::until_free(&mut session, &keys.into_iter().collect::<Vec<_>>(), limit),
+        Some(limit) => {
+            wait::wait_until_free(&mut session, &keys.into_iter().collect::<Vec<_>>(), limit)
+        }
         None => Ok(Exit::SUCCESS),
     }
 }
@@ -210,7 +212,7 @@ fn block_key(
     duration: Option<Duration>,
     claimant: &Claimant,
 ) -> Result<(), Error> {
-    session.write(|store, _| store.block(key, duration, claimant))?;
+    session.write_and_confirm(|store, _| store.block(key, duration, claimant))?;
 
     let what = match duration {
         Some(duration) => format!("blocked for {}", output::format_duration(duration)),
@@ -223,7 +225,8 @@ fn block_key(
 /// Returns whether the key was blocked.
 fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
     // An earlier attempt whose outcome is unknown may have removed the block.
-    let was_blocked = session.write(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
+    let was_blocked =
+        session.write_and_confirm(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
     if was_blocked {
         record_change(session, key, &config::claimant(&[], None), "unblocked");
     }
@@ -234,7 +237,7 @@ fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
 /// taken effect. The job's next start brings its records up to date.
 fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session
-        .write(|store, _| store.amend(key, &schedule::note_block))
+        .write_and_confirm(|store, _| store.amend(key, &schedule::note_block))
         .ok();
     operator_entries::record_command(session, key, by.clone(), what).ok();
 }

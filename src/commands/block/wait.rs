@@ -16,7 +16,7 @@ const POLL: Duration = Duration::from_millis(500);
 
 /// Waits until none of `keys`, which must be sorted, is held. No job can start unnoticed: a run
 /// commits its row before it checks for a block, so a run with no row yet will see the block.
-pub(super) fn until_free(
+pub(super) fn wait_until_free(
     session: &mut Session,
     keys: &[&Key],
     limit: Duration,
@@ -31,7 +31,7 @@ pub(super) fn until_free(
         _ => RowFilter::default(),
     };
 
-    let mut must_announce_wait = console.is_watched();
+    let mut must_announce_wait = console.shows_waiting_to_a_person();
     loop {
         let mut holders = Vec::new();
         let mut blocks = 0;

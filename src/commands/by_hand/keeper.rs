@@ -73,7 +73,7 @@ pub(super) fn find_watched_process(pid: i32) -> Result<WatchedProcess, ConfigErr
 
 /// Tells this lease's keeper, if it is on this host, to exit without signalling the watched
 /// process.
-pub(super) fn dismiss(key: &Key, owner: &Owner) {
+pub(super) fn tell_keeper_to_exit(key: &Key, owner: &Owner) {
     notify(&listener_name(key, owner));
 }
 

@@ -91,7 +91,7 @@ impl<'a> KeptLease<'a> {
         if let Some(hook) = self.hook.take()
             && let Err(error) = hook.wait(|| {})
         {
-            self.warn_of_hook(&error);
+            self.warn_of_hook_failure(&error);
         }
         self.events.close_store();
         result
@@ -111,7 +111,7 @@ impl<'a> KeptLease<'a> {
                 return Ok(());
             }
 
-            self.decide(now);
+            self.handle_process_exit_or_loss(now);
             self.poll_hook();
             for call in self.renewer.due_calls(&mut self.lease, now) {
                 self.events.send_call(call);
@@ -125,7 +125,7 @@ impl<'a> KeptLease<'a> {
         }
     }
 
-    fn decide(&mut self, now: Tick) {
+    fn handle_process_exit_or_loss(&mut self, now: Tick) {
         if self.lease.has_begun_release() {
             return;
         }
@@ -190,7 +190,7 @@ impl<'a> KeptLease<'a> {
                     return;
                 }
                 // The hook did not start, so signal the process instead.
-                Err(error) => self.warn_of_hook(&error),
+                Err(error) => self.warn_of_hook_failure(&error),
             }
         }
 
@@ -219,11 +219,11 @@ impl<'a> KeptLease<'a> {
         };
         match hook.poll() {
             Ok(still_running) => self.hook = still_running,
-            Err(error) => self.warn_of_hook(&error),
+            Err(error) => self.warn_of_hook_failure(&error),
         }
     }
 
-    fn warn_of_hook(&self, problem: &HookError) {
+    fn warn_of_hook_failure(&self, problem: &HookError) {
         let line = format!("warning: the --on-lost command {problem}");
         self.plan.console.warn(&line);
     }

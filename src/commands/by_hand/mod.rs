@@ -75,7 +75,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     };
     let delivered = match process_ended {
         Some(why) => Err((Status::Usage, why)),
-        None => lease.deliver(keeper.as_ref(), args),
+        None => lease.hand_over_and_print_owner(keeper.as_ref(), args),
     };
     let Err((status, why)) = delivered else {
         events.close_store();
@@ -108,7 +108,7 @@ impl NewLease {
 
     /// Hands the lease to its keeper, if it has one, and prints the owner id. The error has the
     /// exit status and the reason.
-    fn deliver(
+    fn hand_over_and_print_owner(
         &self,
         keeper: Option<&Keeper>,
         args: &AcquireOptions,
@@ -196,7 +196,7 @@ pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, 
     let key = args.lease.key.get().context("a key is required")?;
     let owner = &args.lease.owner;
     // Dismiss the keeper first, or it could find the row gone and report a lost lease.
-    keeper::dismiss(key, owner);
+    keeper::tell_keeper_to_exit(key, owner);
 
     let mut rows = session.rows(key)?;
     if let Some(row) = rows.iter().find(|row| row.grant.owner == *owner) {

@@ -2,7 +2,7 @@
 
 use anyhow::Error;
 
-use super::input::{Input, advice_to_name_file};
+use super::input::{Input, advice_to_pass_crontab_file};
 use super::machine::Machine;
 use crate::cli::CrontabArgs;
 use crate::crontab::{self, Advice, LineNote};
@@ -28,7 +28,7 @@ pub(super) fn check(
             advice.extend(
                 crontab::collect_advice(&table, &machine)
                     .iter()
-                    .map(Advice::in_one_line),
+                    .map(Advice::to_line_note),
             );
             advice.extend(crontab::advice_on_settings(&table, &machine));
             if input.is_ignored_by_cron() {
@@ -53,7 +53,10 @@ pub(super) fn check(
     if input.text.trim().is_empty() {
         warnings.push(match input.file {
             Some(path) => format!("{} is empty", path.display()),
-            None => format!("the input is empty; {}", advice_to_name_file("--check")),
+            None => format!(
+                "the input is empty; {}",
+                advice_to_pass_crontab_file("--check")
+            ),
         });
     }
 
@@ -75,12 +78,12 @@ pub(super) fn check(
     if !args.store.quiet {
         // If this is piped into crontab(1) by mistake, an empty output would be installed.
         output::print("no problems\n")?;
-        output::print(&count_of_warnings(warnings.len(), hides_warnings))?;
+        output::print(&warning_count_line(warnings.len(), hides_warnings))?;
     }
     Ok(Exit::SUCCESS)
 }
 
-fn count_of_warnings(count: usize, are_hidden: bool) -> String {
+fn warning_count_line(count: usize, are_hidden: bool) -> String {
     match (count, are_hidden) {
         (0, _) => String::new(),
         (1, true) => "1 warning; add --verbose to see it\n".to_owned(),

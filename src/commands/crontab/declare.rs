@@ -12,7 +12,7 @@ use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
 
 /// Returns the identity under which jobs are declared: this host, and the crontab's `--prefix` and name.
-pub(super) fn declarer(prefix: Option<&str>, name: &str) -> Declarer {
+pub(super) fn crontab_identity(prefix: Option<&str>, name: &str) -> Declarer {
     let host = config::claimant(&[], None).host;
     Declarer::new(prefix.unwrap_or_default(), name, host)
 }
@@ -49,7 +49,7 @@ pub(super) fn declare<'a>(
         let key = &job.key;
         let declared = declared_job(job, &zones);
         let rule = |rows: &mut _, now| schedule::declare(rows, key, &declared, declarer, now);
-        session.write(|store, _| store.amend(key, &rule))?;
+        session.write_and_confirm(|store, _| store.amend(key, &rule))?;
     }
     Ok(())
 }

@@ -32,7 +32,7 @@ impl Dialogue {
     }
 
     /// Returns the dialogue for something that `--quiet` must not hide.
-    pub(super) fn despite_quiet(mut self) -> Self {
+    pub(super) fn ignoring_quiet_option(mut self) -> Self {
         self.console.quiet = false;
         self
     }
@@ -77,7 +77,7 @@ impl Dialogue {
     }
 
     /// Shows a proposal, and changes it if the user wants the opposite.
-    pub(super) fn decide(self, proposal: &mut Proposal) -> Result<(), Error> {
+    pub(super) fn review_proposal(self, proposal: &mut Proposal) -> Result<(), Error> {
         let verdict = match proposal.placement {
             Placement::OneHost => "one host",
             Placement::EveryHost => "every host",
@@ -183,7 +183,7 @@ impl Dialogue {
     }
 
     /// Returns whether all jobs shall prefer a host.
-    pub(super) fn wants_to_prefer(self, host: &str) -> Result<bool, Error> {
+    pub(super) fn wants_preferred_host(self, host: &str) -> Result<bool, Error> {
         self.blank_line();
         self.say(
             "all jobs can stay on one host as long as it is up, as they did under cron. This adds \

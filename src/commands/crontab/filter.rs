@@ -11,9 +11,9 @@ use std::time::Duration;
 use anyhow::{Error, anyhow};
 
 use super::declare;
-use super::input::{Input, advice_to_name_file};
+use super::input::{Input, advice_to_pass_crontab_file};
 use super::inspection::NOT_ONLY_CRON;
-use super::install::guard_against_pipe;
+use super::install::back_up_crontab_if_piped;
 use super::machine::Machine;
 use super::options::{convert_options, program_path};
 use crate::cli::{self, CrontabArgs, CrontabFormat};
@@ -55,7 +55,7 @@ pub(super) fn run_filter(
 /// Prints the input unchanged after a usage error, so that `| crontab -` does not install an empty crontab.
 pub(crate) fn pass_crontab_through(args: &[OsString]) {
     if args.iter().any(|word| word == "--install") {
-        guard_against_pipe(Console {
+        back_up_crontab_if_piped(Console {
             quiet: true,
             ..Console::default()
         });
@@ -160,7 +160,7 @@ fn convert_or_undo(
             }
         }
         for advice in crontab::collect_advice(new_table, &machine) {
-            let note = advice.in_one_line();
+            let note = advice.to_line_note();
             messages.push(format!("warning: {}", input.describe(&note)));
         }
     }
@@ -204,7 +204,7 @@ fn warn_of_missing_store(
         let file = if has_other_users {
             config::SYSTEM_FILE
         } else {
-            config::file_for_cron()
+            config::writable_file_for_cron()
         };
         console.warn(&format_args!(
             "warning: put the url into {file}, because cron does not pass DBLOCK_URL on; \
@@ -228,7 +228,7 @@ fn declare_jobs(
 ) -> Result<Vec<String>, Error> {
     let jobs = crontab::expected_jobs(table).map_err(|note| input.error_for(&note))?;
     let crontab_name = input.name(machine);
-    let declarer = declare::declarer(args.prefix.as_deref(), &crontab_name);
+    let declarer = declare::crontab_identity(args.prefix.as_deref(), &crontab_name);
     let jobs_in_store = declare::stored_jobs(session, &declarer)?;
     declare::declare(session, &jobs, &declarer)?;
 
@@ -237,7 +237,7 @@ fn declare_jobs(
     if jobs.is_empty() && input.file.is_none() {
         messages.push(format!(
             "no job was declared; {}",
-            advice_to_name_file("--declare")
+            advice_to_pass_crontab_file("--declare")
         ));
     }
     for note in crontab::notes_on_undeclarable_jobs(table) {

@@ -135,6 +135,6 @@ impl<'a> Input<'a> {
 }
 
 /// Returns the advice for a standard input without jobs. `crontab -l` does not list those of the system.
-pub(super) fn advice_to_name_file(option: &str) -> String {
+pub(super) fn advice_to_pass_crontab_file(option: &str) -> String {
     format!("if the jobs are in a file, name it: dblock crontab {option} /etc/cron.d/FILE")
 }

@@ -112,7 +112,7 @@ impl Stores<'_> {
             .iter()
             .any(|(launch, _)| launch.settings() == self.fallback.settings());
         if !has_settings_of_fallback {
-            let (known, conversions) = self.read_fallback().unwrap_or_default();
+            let (known, conversions) = self.read_fallback_store().unwrap_or_default();
             let stored = StoredJobs::new(&known, jobs, self.declarer.crontab);
             inspection
                 .remarks
@@ -186,8 +186,8 @@ impl Stores<'_> {
     }
 
     /// Reads the jobs and the answers in the store that the crontab has used before, or would use.
-    fn read_fallback(&self) -> Option<(Vec<StoredJob>, Vec<Conversion>)> {
-        self.ask_fallback(|session| {
+    fn read_fallback_store(&self) -> Option<(Vec<StoredJob>, Vec<Conversion>)> {
+        self.ask_fallback_store(|session| {
             let known = declare::stored_jobs(session, &self.declarer)?;
             let conversions = stored_conversions(session, &self.declarer);
             Ok((known, conversions.unwrap_or_default()))
@@ -196,7 +196,7 @@ impl Stores<'_> {
 
     /// Runs a task on the store that no line uses. The crontab does not need that store, so errors
     /// are ignored.
-    fn ask_fallback<T: Serialize + DeserializeOwned>(
+    fn ask_fallback_store<T: Serialize + DeserializeOwned>(
         &self,
         task: impl FnOnce(&mut Session) -> Result<T, Error>,
     ) -> Option<T> {
@@ -217,7 +217,7 @@ impl Stores<'_> {
         let launches = group_by_launch(jobs, self.machine);
         // The other hosts also have to learn that no job gets a lock.
         if launches.is_empty() && answers.is_some() {
-            self.ask_fallback(|session| self.store_answers(session, answers));
+            self.ask_fallback_store(|session| self.store_answers(session, answers));
         }
 
         let mut count = 0;
@@ -307,14 +307,14 @@ fn examine_store(
     keys: &[&Key],
     declarer: &Declarer,
 ) -> Result<Findings, Error> {
-    check_program(&launch.program)?;
+    check_dblock_found_by_cron(&launch.program)?;
     // This fails for a mistake in the defaults of `run`, as each run would.
     config::effective_settings(session.sources.file()?, None, None)?;
     let Some(settings) = session.settings_if_any()? else {
         return Err(NoStore.into());
     };
 
-    let mut store = settings.endpoint.open(trial::limits(settings));
+    let mut store = settings.endpoint.open(trial::store_limits(settings));
     retry::retry_until(settings.connect_timeout, |_| trial::run_trial(&mut *store))?;
 
     let has_history =
@@ -412,7 +412,7 @@ fn with_advice_for_cron(error: Error, account: &Account, file: &str) -> Error {
 
 /// Fails unless the dblock that cron finds can run a converted line. Cron may find a different binary
 /// from the one running now.
-fn check_program(program: &str) -> Result<(), ConfigError> {
+fn check_dblock_found_by_cron(program: &str) -> Result<(), ConfigError> {
     let path = expand_home(Path::new(program));
     let printed = child::output_of(&path.to_string_lossy(), &["--version"]);
     let version = printed

@@ -49,7 +49,7 @@ pub(super) fn install(
     let mut outcome = None;
     let result = install_crontab(console, args, file, &mut outcome);
     if outcome.is_none() || file.is_some() {
-        guard_against_pipe(console);
+        back_up_crontab_if_piped(console);
     }
 
     let outcome = outcome.unwrap_or_else(|| UNCHANGED.to_owned());
@@ -84,7 +84,7 @@ fn print_outcome(
 
 /// Backs up the caller's crontab if the output may be piped into crontab(1). BusyBox's crontab(1)
 /// installs any text without checking it.
-pub(super) fn guard_against_pipe(console: Console) {
+pub(super) fn back_up_crontab_if_piped(console: Console) {
     if is_pipe(&io::stdout())
         && !output::can_ask()
         && let Some(copy) = back_up_own_crontab()
@@ -135,9 +135,9 @@ fn install_crontab(
     let installer = Installer {
         args,
         stores: Stores {
-            fallback: Launch::at_end_of(&table, &args.store),
+            fallback: Launch::for_job_at_end_of(&table, &args.store),
             machine: &machine,
-            declarer: declare::declarer(args.prefix.as_deref(), &name),
+            declarer: declare::crontab_identity(args.prefix.as_deref(), &name),
             console,
         },
         dialogue: Dialogue {

@@ -252,9 +252,10 @@ impl Installer<'_> {
             )?;
             options.mode = Mode::Install { reruns };
         }
-        let long_ttl_lines = &self.long_ttl_lines(&with_final_keys, &new_lines, &mut replies)?;
+        let long_ttl_lines =
+            &self.choose_lines_for_long_ttl(&with_final_keys, &new_lines, &mut replies)?;
         let keep_output_lines =
-            &self.keep_output_lines(&with_final_keys, &new_lines, &mut replies)?;
+            &self.choose_lines_for_keep_output(&with_final_keys, &new_lines, &mut replies)?;
         let options = ConvertOptions {
             long_ttl_lines,
             keep_output_lines,
@@ -264,7 +265,7 @@ impl Installer<'_> {
         let draft = self.draft(&answers, &options)?;
         let converted = self.parse_table(&draft.text)?;
         let additions = if self.dialogue.asks && !new_lines.is_empty() {
-            let earlier = self.related_conversion(inspection, &proposals);
+            let earlier = self.related_earlier_conversion(inspection, &proposals);
             self.offer_additions(&converted, inspection, &earlier, &mut replies)?
         } else {
             Vec::new()
@@ -313,7 +314,7 @@ impl Installer<'_> {
         replies: &mut Replies<'_>,
     ) -> Result<(), Error> {
         if self.dialogue.asks && replies.adopted.is_none() {
-            plain_jobs::decide_together(self.dialogue, proposals)?;
+            plain_jobs::ask_about_all_at_once(self.dialogue, proposals)?;
         }
 
         let mut left_by_adoption = Vec::new();
@@ -334,7 +335,7 @@ impl Installer<'_> {
             }
 
             if !proposal.is_answered {
-                self.dialogue.decide(proposal)?;
+                self.dialogue.review_proposal(proposal)?;
             }
             if proposal.is_open {
                 let given = &mut replies.given;
@@ -359,13 +360,13 @@ impl Installer<'_> {
     }
 
     /// Returns the lines of the draft that get a long TTL.
-    fn long_ttl_lines(
+    fn choose_lines_for_long_ttl(
         &self,
         Candidate { draft, inspection }: &Candidate,
         new_lines: &[usize],
         replies: &mut Replies<'_>,
     ) -> Result<Vec<usize>, Error> {
-        let lines = self.lines_for_offer(draft, new_lines, |index, job| {
+        let lines = self.lines_eligible_for_option(draft, new_lines, |index, job| {
             let is_rare =
                 matches!(&job.every, Every::Calendar(calendar) if calendar.min_and_max_period().0 >= HOUR);
             inspection.may_get_long_ttl.contains(&index) && is_rare && !job.has_ttl
@@ -380,13 +381,13 @@ impl Installer<'_> {
     }
 
     /// Returns the lines of the draft that get `--keep-output`.
-    fn keep_output_lines(
+    fn choose_lines_for_keep_output(
         &self,
         Candidate { draft, inspection }: &Candidate,
         new_lines: &[usize],
         replies: &mut Replies<'_>,
     ) -> Result<Vec<usize>, Error> {
-        let lines = self.lines_for_offer(draft, new_lines, |index, job| {
+        let lines = self.lines_eligible_for_option(draft, new_lines, |index, job| {
             // A dispatcher only starts other jobs, so its exit status does not show whether they failed.
             let has_output = !job.is_dispatcher && !job.redirects_output;
             inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
@@ -407,7 +408,7 @@ impl Installer<'_> {
 
     /// Returns the draft's lines for which to offer an option: the lines of new jobs that `suits`
     /// accepts. `suits` gets each job's index. `new_lines` are numbered as in the old crontab.
-    fn lines_for_offer(
+    fn lines_eligible_for_option(
         &self,
         draft: &Draft,
         new_lines: &[usize],
@@ -431,7 +432,11 @@ impl Installer<'_> {
 
     /// Returns this host's earlier conversion, or else the latest conversion that shares a job with
     /// this crontab.
-    fn related_conversion(&self, inspection: &Inspection, proposals: &[Proposal]) -> Conversion {
+    fn related_earlier_conversion(
+        &self,
+        inspection: &Inspection,
+        proposals: &[Proposal],
+    ) -> Conversion {
         if let Some(own) = inspection.conversions.get(self.machine.name())
             && self.table.has_locked_job()
         {
@@ -475,7 +480,7 @@ impl Installer<'_> {
             };
             let host = replies.adopt_or_ask(
                 |conversion| &mut conversion.prefer,
-                || self.ask_to_prefer(suggested),
+                || self.ask_for_preferred_host(suggested),
             )?;
             if host != DECLINED
                 && let Some(line) = converted.preference_line(&host)
@@ -502,8 +507,8 @@ impl Installer<'_> {
     }
 
     /// Returns the answer as it is stored: the host, or [`DECLINED`].
-    fn ask_to_prefer(&self, host: &str) -> Result<String, Error> {
-        if self.dialogue.wants_to_prefer(host)? {
+    fn ask_for_preferred_host(&self, host: &str) -> Result<String, Error> {
+        if self.dialogue.wants_preferred_host(host)? {
             Ok(host.to_owned())
         } else {
             Ok(DECLINED.to_owned())
@@ -582,11 +587,9 @@ impl Installer<'_> {
                 .push("if it is the same job, it gets that key, and needs the same command".into());
             clauses.push("if it is another job, it keeps its own key, and both run".into());
         }
-        self.dialogue.despite_quiet().show_line_with_clauses(
-            lines[0].line,
-            &lines[0].text,
-            &clauses,
-        );
+        self.dialogue
+            .ignoring_quiet_option()
+            .show_line_with_clauses(lines[0].line, &lines[0].text, &clauses);
         if !is_open {
             return Ok(None);
         }

@@ -83,7 +83,7 @@ impl Machine {
         let mut notes = crontab::find_mistakes(&table, self);
         notes.extend(crontab::review(&table, self));
         for advice in crontab::collect_advice(&table, self) {
-            notes.push(advice.in_one_line());
+            notes.push(advice.to_line_note());
         }
         notes.extend(crontab::advice_on_settings(&table, self));
         notes
@@ -229,7 +229,7 @@ impl CronHost for Machine {
         }
     }
 
-    fn settings_fault(&self, launch: &Launch<'_>, options: &[String]) -> Option<String> {
+    fn why_settings_fail(&self, launch: &Launch<'_>, options: &[String]) -> Option<String> {
         // The line's user may be able to read what this one cannot.
         let sources = self.sources(launch).filter(Sources::has_readable_file)?;
         settings_check::settings_error(&sources, options)
@@ -251,13 +251,13 @@ impl CronHost for Machine {
     fn file_for_settings(&self, user: Option<&str>) -> &'static str {
         let user = self.account(user).and_then(|account| account.user);
         if user.is_some_and(|user| user.uid == geteuid()) {
-            config::file_for_cron()
+            config::writable_file_for_cron()
         } else {
             config::SYSTEM_FILE
         }
     }
 
-    fn password_fault(
+    fn why_password_is_unreadable(
         &self,
         user: Option<&str>,
         password_file: Option<&str>,

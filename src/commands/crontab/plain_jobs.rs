@@ -7,7 +7,10 @@ use crate::crontab::Proposal;
 use crate::{masking, output};
 
 /// Lists the plain jobs if there are several, and asks about them together.
-pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) -> Result<(), Error> {
+pub(super) fn ask_about_all_at_once(
+    dialogue: Dialogue,
+    proposals: &mut [Proposal],
+) -> Result<(), Error> {
     let plain: Vec<_> = proposals
         .iter_mut()
         .filter(|proposal| proposal.needs_only_confirmation())

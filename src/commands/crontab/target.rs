@@ -177,7 +177,7 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
 
     let mut failures = Vec::new();
     for directory in config::state_directories() {
-        match save_in(&directory, &file_name, text) {
+        match save_under_unused_name(&directory, &file_name, text) {
             Ok(path) => return Ok(path),
             Err(error) => failures.push(format!("{}: {error}", directory.display())),
         }
@@ -219,7 +219,7 @@ fn has_backup(name: &str, text: &[u8]) -> bool {
 }
 
 /// Saves a text in a new file. Appends a number to the name if that name is taken.
-fn save_in(directory: &Path, name: &str, text: &[u8]) -> io::Result<PathBuf> {
+fn save_under_unused_name(directory: &Path, name: &str, text: &[u8]) -> io::Result<PathBuf> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)

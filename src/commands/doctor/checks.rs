@@ -62,7 +62,7 @@ pub(super) fn check_writers_form_one_cluster(hosts: &[(String, String)]) -> Opti
 }
 
 /// Checks that all hosts, including standbys, are copies of one database.
-pub(super) fn check_same_origin(findings: &[Finding]) -> Option<Finding> {
+pub(super) fn check_hosts_share_one_database(findings: &[Finding]) -> Option<Finding> {
     let mut origins = findings
         .iter()
         .filter(|finding| finding.check == ORIGIN_CHECK);
@@ -137,13 +137,13 @@ pub(super) struct Timing<'a> {
 }
 
 /// Returns how long a holder with this TTL waits for an answer.
-pub(super) fn call_limit(ttl: Ttl) -> Duration {
+pub(super) fn store_call_timeout(ttl: Ttl) -> Duration {
     Timeline::new_or_default(ttl, None).call_timeout()
 }
 
 /// Checks that the server is fast enough for this TTL.
 pub(super) fn check_latency(trial: Trial, ttl: Ttl) -> Finding {
-    let limit = call_limit(ttl);
+    let limit = store_call_timeout(ttl);
     let slowest = trial.slowest_call();
     let observed = format!(
         "acquired in {}, renewed in {}, released in {}; with a TTL of {} the limit per call is {}",
@@ -214,7 +214,7 @@ fn check_ttl_setting(
     let observed = format!(
         "{origin}: a ttl of {} allows {} for a {what}, and one took {}",
         humantime::format_duration(ttl.get()),
-        humantime::format_duration(call_limit(ttl)),
+        humantime::format_duration(store_call_timeout(ttl)),
         format_millis(duration),
     );
     let remedy = format!("raise that ttl to at least ten times the duration of a {what}");
@@ -233,7 +233,9 @@ fn check_grant_time(grant: Duration, connect_timeout: Duration) -> Option<Findin
     );
     Some(Finding::warning(
         "latency",
-        format!("logging in and acquiring a lock took {grant} together, and connect-timeout is {limit}"),
+        format!(
+            "logging in and acquiring a lock took {grant} together, and connect-timeout is {limit}"
+        ),
         "a run without --every may give up with status 69, before its job starts",
         "raise connect-timeout to at least twice that time",
     ))
@@ -241,7 +243,7 @@ fn check_grant_time(grant: Duration, connect_timeout: Duration) -> Option<Findin
 
 /// Checks that a holder which has lost its connection can log in again in time.
 fn check_login_time(login: Duration, ttl: Ttl) -> Option<Finding> {
-    let limit = call_limit(ttl);
+    let limit = store_call_timeout(ttl);
     if login < limit {
         return None;
     }
@@ -331,7 +333,7 @@ fn remedy(diagnosis: &Diagnosis) -> String {
 }
 
 /// Warns about data that could not be read. Otherwise the report would imply that all jobs are healthy.
-pub(super) fn unread_jobs_warning(gap: &str) -> Finding {
+pub(super) fn warning_on_missing_job_data(gap: &str) -> Finding {
     Finding::warning(
         "examination",
         format!("cannot read {gap}"),
@@ -341,7 +343,7 @@ pub(super) fn unread_jobs_warning(gap: &str) -> Finding {
 }
 
 /// Reports suspected mismatches as notes rather than warnings, because the setup may well be correct.
-pub(super) fn suspicion_notes(schedules: &[ScheduleState]) -> Vec<Finding> {
+pub(super) fn suspected_mismatch_notes(schedules: &[ScheduleState]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for schedule in schedules {
         if let Some(suspicion) = schedule.advice().suspicion() {

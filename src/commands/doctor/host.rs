@@ -7,7 +7,7 @@ use anyhow::{Context, Error};
 
 use super::checks::{self, Offset, Timing};
 use crate::commands::probe::call_in_background;
-use crate::commands::trial::{Trial, run_trial, unavailable};
+use crate::commands::trial::{Trial, run_trial, unavailable_error};
 use crate::lock::Ttl;
 use crate::store::{
     CLUSTER, Endpoint, Finding, Limits, REPLICA_CHECK, Severity, Store, StoreError, WRITABLE,
@@ -50,7 +50,7 @@ impl HostFindings {
 
     /// Keeps a host out of the test and the comparison of writers. For a host that could not be
     /// examined, dblock does not know whether it is the primary.
-    pub(super) fn exclude_from_tests(&mut self) {
+    pub(super) fn exclude_from_writer_checks(&mut self) {
         self.store = None;
         self.writer = None;
     }
@@ -107,7 +107,7 @@ impl HostFindings {
     }
 
     /// If another host is writable, a replica is fine and an isolated node is only a warning.
-    pub(super) fn allow_standby(&mut self) {
+    pub(super) fn downgrade_standby_findings(&mut self) {
         for finding in &mut self.findings {
             if finding.check == WRITABLE {
                 finding.severity = Severity::Ok;
@@ -259,7 +259,7 @@ fn run_trial_with_probe(
     let outcome = loop {
         match result.recv_timeout(SLOW_TRIAL) {
             Ok(outcome) => break outcome,
-            Err(RecvTimeoutError::Disconnected) => break Err(unavailable("the thread died")),
+            Err(RecvTimeoutError::Disconnected) => break Err(unavailable_error("the thread died")),
             Err(RecvTimeoutError::Timeout) => is_slow = true,
         }
         if blockers.is_empty() {
@@ -272,7 +272,9 @@ fn run_trial_with_probe(
 
     // A distant server is slow too, but that hinders no job whose TTL allows for it.
     let is_too_slow = match &outcome {
-        Ok(trial) => trial.is_some_and(|trial| trial.slowest_call() >= checks::call_limit(ttl)),
+        Ok(trial) => {
+            trial.is_some_and(|trial| trial.slowest_call() >= checks::store_call_timeout(ttl))
+        }
         Err(error) => error.is_retryable(),
     };
 
@@ -291,7 +293,7 @@ fn run_trial_with_probe(
         )),
         Err(error) => findings.push(Finding::failure(
             "trial",
-            without_statements(error),
+            error_text_without_repair_sql(error),
             "a lease could not be acquired, renewed and released",
             advice_by_store_kind(
                 endpoint,
@@ -309,7 +311,7 @@ fn run_trial_with_probe(
 }
 
 /// Returns an error without the statements that mend it. The finding about the schema has them.
-fn without_statements(error: &StoreError) -> String {
+fn error_text_without_repair_sql(error: &StoreError) -> String {
     let text = error.to_string();
     match phrases::split_off_statements(&text) {
         Some((problem, _)) => problem.to_owned(),

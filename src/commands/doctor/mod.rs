@@ -59,10 +59,10 @@ fn examine_and_report(mut session: Session, args: &DoctorArgs) -> Result<Exit, E
     };
     let mut others = vec![this_host];
     if let Some(unread) = &jobs.unread {
-        others.push(checks::unread_jobs_warning(unread));
+        others.push(checks::warning_on_missing_job_data(unread));
     }
     others.extend(checks::troubled_job_warnings(&jobs.troubles()));
-    others.extend(checks::suspicion_notes(&jobs.schedules));
+    others.extend(checks::suspected_mismatch_notes(&jobs.schedules));
     others.extend(checks::absent_preferred_host_warnings(&jobs.schedules));
     others.extend(crontab_findings(args, &about_settings));
     others.extend(about_settings);
@@ -107,7 +107,7 @@ struct Hosts {
 impl Hosts {
     /// Returns an error only if no host can be reached.
     fn examine_all(settings: &Settings, timing: Timing<'_>) -> Result<Self, Error> {
-        let limits = trial::limits(settings);
+        let limits = trial::store_limits(settings);
         let store = &*settings.endpoint;
         let listed = store.hosts();
         let mut hosts: Vec<_> = listed
@@ -126,7 +126,7 @@ impl Hosts {
             match examine_host(&name, endpoint, limits, timing.ttl) {
                 Ok(mut host) => {
                     if are_several && !host.is_examined() {
-                        host.exclude_from_tests();
+                        host.exclude_from_writer_checks();
                     }
                     reached.push(host);
                     endpoints.push(endpoint);
@@ -135,7 +135,7 @@ impl Hosts {
             }
         }
 
-        if !may_hide_a_replica(&reached) {
+        if !has_several_apparent_primaries(&reached) {
             for (host, endpoint) in reached.iter_mut().zip(endpoints) {
                 host.try_a_lease(endpoint, limits, timing)?;
             }
@@ -162,7 +162,7 @@ impl Hosts {
                 .any(|host| host.is_examined() && host.is_writable());
             for host in &mut self.reached {
                 if has_primary {
-                    host.allow_standby();
+                    host.downgrade_standby_findings();
                 } else {
                     host.fail_examination();
                 }
@@ -195,14 +195,14 @@ impl Hosts {
 
         findings.extend(checks::check_clocks_agree(&offsets));
         findings.extend(checks::check_writers_form_one_cluster(&writers));
-        findings.extend(checks::check_same_origin(&findings));
+        findings.extend(checks::check_hosts_share_one_database(&findings));
         findings
     }
 }
 
 /// Returns whether several hosts seem to be the primary. One of them is then likely to be a replica
 /// without `read_only`, which MySQL does not show to an ordinary account.
-fn may_hide_a_replica(hosts: &[HostFindings]) -> bool {
+fn has_several_apparent_primaries(hosts: &[HostFindings]) -> bool {
     let writers: Vec<_> = hosts
         .iter()
         .filter_map(|host| host.writer.clone())

@@ -14,7 +14,7 @@ const SETTINGS: &str = "settings";
 
 pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
     let file = sources.file()?;
-    let mut findings: Vec<_> = file_in_use(file.path()).into_iter().collect();
+    let mut findings: Vec<_> = config_file_finding(file.path()).into_iter().collect();
     findings.extend(check_file_permissions(file.path()));
 
     for why in settings_errors_for_all_keys(sources) {
@@ -28,7 +28,7 @@ pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
     Ok(findings)
 }
 
-fn file_in_use(path: &Path) -> Option<Finding> {
+fn config_file_finding(path: &Path) -> Option<Finding> {
     if path.as_os_str().is_empty() {
         return None;
     }

@@ -32,7 +32,7 @@ const OTHER_REMEDY: &str =
     "check this user's limits (ulimit -a), and which system calls a sandbox allows";
 
 fn run_test_job() -> Result<(), Error> {
-    host::check_for_a_job()?;
+    host::check_can_run_job()?;
     host::create_lease_file()?;
 
     let mut guard = Guard::fork(|inherited| {
@@ -49,7 +49,7 @@ fn run_test_job() -> Result<(), Error> {
     })
     .context("cannot start the guard process")?;
     guard
-        .confirm_within(JOB_TIMEOUT)
+        .confirm_ready_within(JOB_TIMEOUT)
         .context("cannot start the guard process")?;
 
     let deadline = clock::now() + JOB_TIMEOUT;

@@ -10,7 +10,7 @@ pub(super) fn has_job(row: &Holder) -> bool {
 }
 
 /// Returns whether to wait for a row's holder to stop. Any other row is deleted at once.
-pub(super) fn must_wait(row: &Holder, now: bool) -> bool {
+pub(super) fn must_wait_for_holder(row: &Holder, now: bool) -> bool {
     !now && (has_job(row) || row.state == State::Revoked)
 }
 
@@ -28,7 +28,7 @@ pub(super) fn confirmation_prompt(
         let key = &row.grant.key;
         let first_waiter = waiters.extract_if(.., |waiter| waiter.key == *key).next();
         let next = describe_successor(key, blocks, first_waiter.as_ref());
-        if must_wait(row, now) {
+        if must_wait_for_holder(row, now) {
             lines.extend(effects_of_revoking(row, &next));
         } else {
             lines.extend(effects_of_deleting(row, &next));

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Error;
 
 use self::effects::{
-    advice_on_dead_holder, confirmation_prompt, has_job, must_wait, running_job_warning,
+    advice_on_dead_holder, confirmation_prompt, has_job, must_wait_for_holder, running_job_warning,
     still_locked_warning,
 };
 use super::listing::{RowFilter, did_you_mean, for_each_row};
@@ -127,7 +127,7 @@ impl Eviction<'_> {
         let console = self.session.console;
         let mut stopping = Vec::new();
         for row in rows {
-            if must_wait(row, self.args.now) {
+            if must_wait_for_holder(row, self.args.now) {
                 self.revoke(row)?;
                 stopping.push(Awaited {
                     row,
@@ -201,7 +201,7 @@ impl Eviction<'_> {
     fn revoke(&mut self, row: &Holder) -> Result<(), Error> {
         if row.state == State::Held {
             self.session
-                .write(|store, _| store.revoke(&row.grant, &self.revocation))?;
+                .write_and_confirm(|store, _| store.revoke(&row.grant, &self.revocation))?;
         }
         Ok(())
     }
@@ -227,7 +227,7 @@ impl Eviction<'_> {
                 holder.deadline = Some(now + row.remaining.min(row.ttl));
             }
             let has_time_left = holder.deadline.is_none_or(|deadline| now < deadline);
-            if must_wait(row, self.args.now) && has_time_left {
+            if must_wait_for_holder(row, self.args.now) && has_time_left {
                 self.revoke(row)?;
                 stopping.push(holder);
                 continue;

@@ -11,7 +11,7 @@ use anyhow::{Context, Error};
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
 use self::reader::{Matches, Scope};
-use super::destination::{replace, stdout_screen};
+use super::destination::{replace_atomically, stdout_screen};
 use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
@@ -284,7 +284,7 @@ fn draw_chart(
     let now = clock::host_time().taken_as_store_time().unix_millis();
     let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
     let failed = timeline.failed_runs_of_services(&overview);
-    timeline.mark_as_normal_stops(&stopped_runs(&mut session, &failed)?);
+    timeline.mark_as_normal_stops(&runs_asked_to_stop(&mut session, &failed)?);
     // A due time belongs to no host.
     if grouping == LanesArg::Key && query.host.is_none() {
         timeline.add_troubles(&overview);
@@ -293,8 +293,8 @@ fn draw_chart(
         timeline.trim_empty_beginning();
     }
 
-    let outputs =
-        session.ask_if_permitted(|store| store.outputs(&view::runs_to_quote(&timeline)))?;
+    let outputs = session
+        .ask_if_permitted(|store| store.outputs(&view::runs_with_quotable_output(&timeline)))?;
     let text = match &args.html {
         None => view::render_chart(&timeline, &overview, &outputs, stdout_screen()),
         Some(_) => view::render_page(&timeline, &skips, &overview, &outputs),
@@ -303,7 +303,7 @@ fn draw_chart(
     progress.clear();
     match &args.html {
         None => output::print(&text)?,
-        Some(path) => replace(path, &text)?,
+        Some(path) => replace_atomically(path, &text)?,
     }
 
     if !is_whole && args.limit.is_none() {
@@ -316,7 +316,7 @@ fn draw_chart(
 }
 
 /// Returns those of the runs that dblock was asked to stop.
-fn stopped_runs(session: &mut Session, runs: &[Grant]) -> Result<HashSet<Grant>, Error> {
+fn runs_asked_to_stop(session: &mut Session, runs: &[Grant]) -> Result<HashSet<Grant>, Error> {
     if runs.is_empty() {
         return Ok(HashSet::new());
     }
@@ -343,7 +343,7 @@ fn follow(
     // Recent entries that the first query excludes must not show up as new.
     let recent = reader::read_unpaged(
         session.store()?,
-        &ended_since(last_poll, query),
+        &query_for_entries_since(last_poll, query),
         scope(args),
     )?;
     let mut known: HashSet<Grant> = grants_of(&recent).collect();
@@ -371,7 +371,7 @@ fn follow(
         let this_poll = clock::now();
         let answer = reader::read_unpaged(
             session.store()?,
-            &ended_since(last_poll, query),
+            &query_for_entries_since(last_poll, query),
             scope(args),
         );
         match answer {
@@ -396,7 +396,7 @@ fn follow(
 }
 
 /// Selects the entries that ended since `poll`, or up to [`MAX_COMMIT_DELAY`] before it.
-fn ended_since(poll: Tick, query: &Query) -> Query {
+fn query_for_entries_since(poll: Tick, query: &Query) -> Query {
     Query {
         since: Some(clock::now() - poll + MAX_COMMIT_DELAY),
         limit: BULK_LIMIT,

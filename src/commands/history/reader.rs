@@ -38,7 +38,7 @@ pub(super) enum Scope {
 
 impl Scope {
     /// Returns the query to send to the store, which keeps operators' commands under separate keys.
-    fn stored_query(self, query: &Query) -> Query {
+    fn query_for_store(self, query: &Query) -> Query {
         let mut stored = query.clone();
         if self == Self::LeasesAndCommands {
             let of_commands = query.keys.iter().map(Entry::operator_commands_key);
@@ -51,8 +51,8 @@ impl Scope {
     fn apply(self, query: &Query, entries: &mut Vec<Entry>) {
         entries.retain(|entry| matches_host(&entry.claimant, query));
         match self {
-            Self::Leases => entries.retain(|entry| !entry.is_stored_command()),
-            Self::LeasesAndCommands => entries.iter_mut().for_each(Entry::move_to_own_key),
+            Self::Leases => entries.retain(|entry| !entry.is_stored_operator_command()),
+            Self::LeasesAndCommands => entries.iter_mut().for_each(Entry::move_to_target_key),
         }
     }
 }
@@ -71,7 +71,7 @@ pub(super) fn read_unpaged(
     query: &Query,
     scope: Scope,
 ) -> Result<Vec<Entry>, StoreError> {
-    let mut stored = scope.stored_query(query);
+    let mut stored = scope.query_for_store(query);
     // This call compares names exactly, but a person may leave out the domain.
     stored.host = None;
 
@@ -87,7 +87,7 @@ fn read_page(
     span: Span,
 ) -> Result<HistoryPage, Error> {
     let limit = query.limit as usize;
-    let mut stored = scope.stored_query(query);
+    let mut stored = scope.query_for_store(query);
     let mut page = session.ask(|store| store.history_page_of_similar_hosts(&stored, span))?;
     let was_full = page.entries.len() >= limit;
     scope.apply(query, &mut page.entries);

@@ -116,7 +116,7 @@ impl RowFilter {
             && !self.expired
     }
 
-    fn shows_past(&self, past: &Past) -> bool {
+    fn shows_past_runs(&self, past: &Past) -> bool {
         let of_last_run = past.last.as_ref().map(|run| run.claimant.host.as_str());
         let of_last_success = past.success.as_ref().map(|run| run.host.as_str());
         !self.expired && self.shows_host(of_last_run.or(of_last_success))
@@ -148,7 +148,7 @@ impl RowFilter {
         overview.waiters_of_host.sort_by(|a, b| a.key.cmp(&b.key));
 
         let mut pasts = std::mem::take(&mut overview.pasts);
-        pasts.retain(|key, past| overview.has_key(key) || self.shows_past(past));
+        pasts.retain(|key, past| overview.has_key(key) || self.shows_past_runs(past));
         let mut diagnoses = std::mem::take(&mut overview.diagnoses);
         diagnoses.retain(|key, _| overview.has_key(key) || pasts.contains_key(key));
 

@@ -45,14 +45,14 @@ pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<FoundKey
     match wanted {
         FormerKeys::None => Ok(FoundKeys::default()),
         FormerKeys::FailedWithin(reach) => {
-            read_alternately(session, all, RecentKeys::new(Ends::Failed, reach))
+            search_all_and_recent_keys(session, all, RecentKeys::new(Ends::Failed, reach))
         }
         FormerKeys::Relevant => {
             if !all.read_page(session)? {
                 return Ok(all.into_found_keys());
             }
             let first_page = all.keys.clone();
-            let mut found = read_alternately(
+            let mut found = search_all_and_recent_keys(
                 session,
                 all,
                 RecentKeys::new(Ends::Failed, FAILURE_LOOKBACK),
@@ -84,10 +84,10 @@ pub(in crate::commands) fn for_each_batch_of_keys(
 /// Returns at least the keys under which a job has run lately.
 pub(in crate::commands) fn keys_in_use(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
     let recent = RecentKeys::new(Ends::All, FAILURE_LOOKBACK);
-    Ok(read_alternately(session, AllKeys::default(), recent)?.keys)
+    Ok(search_all_and_recent_keys(session, AllKeys::default(), recent)?.keys)
 }
 
-fn read_alternately(
+fn search_all_and_recent_keys(
     session: &mut Session,
     mut all: AllKeys,
     mut recent: RecentKeys,

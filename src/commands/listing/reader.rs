@@ -29,7 +29,7 @@ pub(in crate::commands) fn read_overview(
         ..read_lock_table(session, filter)?
     };
     // The locks and the alarm do not depend on the other tables.
-    if let Err(error) = read_other_tables(session, filter, &mut overview) {
+    if let Err(error) = read_waiters_runs_and_skips(session, filter, &mut overview) {
         overview.unread = Some(format!("earlier runs ({error:#})"));
     }
 
@@ -96,7 +96,7 @@ fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview
 }
 
 /// Adds the waiters, the earlier runs and the skips.
-fn read_other_tables(
+fn read_waiters_runs_and_skips(
     session: &mut Session,
     filter: &RowFilter,
     overview: &mut Overview,

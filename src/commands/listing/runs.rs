@@ -7,7 +7,7 @@ use anyhow::Error;
 
 use super::filter::RowFilter;
 use super::former_keys;
-use crate::commands::session::{Session, last_grant, skip_counter_lookback};
+use crate::commands::session::{Session, last_grant_token, skip_counter_lookback};
 use crate::health::{Overview, Past, RUNS_JUDGED};
 use crate::lock::{self, Cause, Ends, Entry, Grant, Key, Query, Skips};
 use crate::schedule::LONG_RUN_REMEMBERED;
@@ -97,10 +97,10 @@ pub(in crate::commands) fn read_runs(
                 if purpose == Purpose::Diagnosis && overview.facts(key).is_only_a_service() {
                     return None;
                 }
-                Some(span_of_successes(overview, key))
+                Some(history_span_with_successes(overview, key))
             };
             Recent::read(keys, RUNS_JUDGED, successes_in, |searches, ends| {
-                let searches = with_next_runs(store, searches)?;
+                let searches = extend_spans_by_next_runs(store, searches)?;
                 store.last_entries(&searches, ends, RUNS_JUDGED)
             })
         })?;
@@ -108,7 +108,7 @@ pub(in crate::commands) fn read_runs(
         for (key, runs) in &recent {
             let past = Past::with_contexts(&runs.entries, &runs.successes, &contexts);
             overview.pasts.insert(key.clone(), past);
-            look_for_longer_success(session, key, overview)?;
+            read_older_runs_before_reporting_stuck(session, key, overview)?;
         }
 
         read_skips(session, keys, &recent, overview)?;
@@ -117,8 +117,8 @@ pub(in crate::commands) fn read_runs(
 }
 
 /// Returns the part of a key's history that has the successes its schedule knows of, and those from
-/// before the schedule. [`with_next_runs`] adds the rest.
-fn span_of_successes(overview: &Overview, key: &Key) -> Span {
+/// before the schedule. [`extend_spans_by_next_runs`] adds the rest.
+fn history_span_with_successes(overview: &Overview, key: &Key) -> Span {
     let Some(schedule) = overview.schedule_of(key) else {
         return Span::ALL;
     };
@@ -136,7 +136,7 @@ fn span_of_successes(overview: &Overview, key: &Key) -> Span {
 
 /// Extends each span by the key's next runs. A run that began before its key had a schedule does not
 /// record its success there. However long it takes, it is among the first to end, because it has the lock.
-fn with_next_runs(
+fn extend_spans_by_next_runs(
     store: &mut dyn Store,
     searches: &[(Key, Span)],
 ) -> Result<Vec<(Key, Span)>, StoreError> {
@@ -175,7 +175,10 @@ pub(in crate::commands) fn last_success(
         return Ok(last);
     }
 
-    let searches = with_next_runs(store, &[(key.clone(), span_of_successes(overview, key))])?;
+    let searches = extend_spans_by_next_runs(
+        store,
+        &[(key.clone(), history_span_with_successes(overview, key))],
+    )?;
     Ok(store.last_entries(&searches, Ends::Succeeded, 1)?.pop())
 }
 
@@ -198,7 +201,7 @@ fn read_skips(
     }
 
     for (key, counters) in counters_by_key {
-        let last_grant = last_grant(overview.rows_of(&key), entries_of(recent, &key));
+        let last_grant = last_grant_token(overview.rows_of(&key), entries_of(recent, &key));
         let skipped = lock::skipped_in_a_row(&counters, last_grant);
         overview.skips.insert(key.clone(), skipped);
 
@@ -245,7 +248,7 @@ fn read_contexts(
 
 /// Reads older history before a run is reported as stuck. If a long job shares its lock with a
 /// frequent job, the most recent runs may all belong to the frequent job.
-fn look_for_longer_success(
+fn read_older_runs_before_reporting_stuck(
     session: &mut Session,
     key: &Key,
     overview: &mut Overview,

@@ -69,7 +69,7 @@ impl Delivery {
     }
 
     /// Waits briefly for the output to be passed on, so that dblock's own messages follow it.
-    pub(super) fn await_briefly(&mut self, succeeded: bool, events: &mut Events) {
+    pub(super) fn await_output_briefly(&mut self, succeeded: bool, events: &mut Events) {
         self.pass_on_or_discard(succeeded);
         let deadline = clock::now() + TIMEOUT;
         while clock::now() < deadline && self.wait_for_event(Some(deadline), events) {}

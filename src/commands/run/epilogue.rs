@@ -182,7 +182,7 @@ fn await_hook(hook: RunningHook, events: Option<&mut Events>) -> Result<(), Hook
     let Some(events) = events else {
         return hook.wait(|| {});
     };
-    hook.wait_with(|timeout| {
+    hook.wait_with_pause(|timeout| {
         let incoming = events.wait(Some(clock::now() + timeout), None)?;
         Ok(incoming
             .iter()

@@ -39,7 +39,7 @@ impl FullHistoryWarning {
     /// Returns whether to mail today. Returns false if the state file cannot be written, because
     /// cron would otherwise mail after every run.
     fn claim_daily_mail(&self) -> bool {
-        let role = self.0.claim_role(clock::host_time(), Duration::ZERO);
+        let role = self.0.claim_mail_role(clock::host_time(), Duration::ZERO);
         matches!(role, Some(MailRole::Reports))
     }
 }

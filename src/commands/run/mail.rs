@@ -40,11 +40,11 @@ impl RunMail {
     ) -> Option<MailRole> {
         match (refusal, start) {
             (Refusal::Failed(_), Some(start)) => {
-                self.store.claim_role(start.started, start.period())
+                self.store.claim_mail_role(start.started, start.period())
             }
-            (Refusal::Failed(_) | Refusal::WaitEndedInOutage(_), None) => {
-                self.store.claim_role(clock::host_time(), Duration::ZERO)
-            }
+            (Refusal::Failed(_) | Refusal::WaitEndedInOutage(_), None) => self
+                .store
+                .claim_mail_role(clock::host_time(), Duration::ZERO),
             // An interrupted wait, as in a shutdown, does not show that the outage is over.
             (Refusal::Interrupted(_), _) => None,
             _ => {
@@ -68,7 +68,7 @@ impl RunMail {
 
         let start = start?;
         if let Outcome::NotStarted(_) = outcome {
-            return self.program.claim_role(start.started, start.period());
+            return self.program.claim_mail_role(start.started, start.period());
         }
         self.program.reset();
         None

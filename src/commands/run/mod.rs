@@ -121,9 +121,9 @@ fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, 
     console.info(&format_args!("asking {} for \"{key}\"", store.identity()));
 
     if let Some(start) = start
-        && !start.head_start_of_others().is_zero()
+        && !start.delay_for_preferred_hosts().is_zero()
     {
-        let head_start = output::format_exact_duration(start.head_start_of_others());
+        let head_start = output::format_exact_duration(start.delay_for_preferred_hosts());
         console.info(&format_args!(
             "waiting {head_start} to let the preferred hosts go first, unless the job is already done"
         ));

@@ -62,7 +62,9 @@ impl RunResult {
             result.ending = Ending::Interrupted;
             result.succeeded = false;
             result.end_cause = JobEndCause::Interrupted;
-            result.reason = Some(end_reasons::explain_cut_short(&spec.claim.key));
+            result.reason = Some(end_reasons::explain_cut_short_despite_exit_0(
+                &spec.claim.key,
+            ));
         }
         result
     }

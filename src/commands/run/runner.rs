@@ -137,7 +137,7 @@ impl<'a> Runner<'a> {
 
         let events = &mut self.setup.events;
         let mut delivery = self.delivery;
-        delivery.await_briefly(job_result.succeeded, events);
+        delivery.await_output_briefly(job_result.succeeded, events);
         let result = job_result.with_output_loss(delivery.describe_loss());
 
         if start.is_some() || !result.succeeded || result.was_interrupted() {
@@ -231,7 +231,7 @@ impl<'a> Runner<'a> {
             if let Some(ended) = ended {
                 // A signal may have arrived after the wait returned, but before the job ended.
                 incoming.extend(self.setup.events.pending_signals());
-                if machine.is_undisturbed() && may_be_shutdown(ended) {
+                if machine.runs_without_stop_request() && was_ended_by_sigterm(ended) {
                     self.await_stop_signal(&mut incoming)?;
                 }
             }
@@ -308,7 +308,7 @@ impl<'a> Runner<'a> {
             Report::Ended(ended) => Event::JobEnded(ended),
             Report::Left => {
                 if let Some(service) = &mut self.service {
-                    service.note_leftovers();
+                    service.note_leftover_processes();
                 }
                 Event::JobLeft
             }
@@ -349,7 +349,7 @@ impl<'a> Runner<'a> {
     /// Orphans the job's process group if dblock's is orphaned, so that the kernel stops both or
     /// neither. The exception is a foreground pipeline, where a stop is the only sign that the job
     /// needs the terminal.
-    fn orphan_job_if_orphaned(&mut self) {
+    fn orphan_job_group_if_ours_is_orphaned(&mut self) {
         let is_foreground_pipeline = terminal::in_pipeline() && self.is_in_foreground();
         if !is_foreground_pipeline && terminal::is_orphaned() {
             self.setup.guard.orphan_job();
@@ -435,7 +435,7 @@ impl<'a> Runner<'a> {
         // `Setup::prepare` handles an immediate start without a terminal. After a wait, check again,
         // because the shell may have exited.
         if self.setup.terminal.is_some() || self.waited > IMMEDIATE_GRANT {
-            self.orphan_job_if_orphaned();
+            self.orphan_job_group_if_ours_is_orphaned();
         }
 
         let place = self.setup.lease_file.location();
@@ -466,7 +466,7 @@ impl<'a> Runner<'a> {
     fn suspend_with_job(&mut self, stop: impl FnOnce()) -> Option<Event> {
         self.take_terminal_back();
         if terminal::is_orphaned() {
-            self.orphan_job_if_orphaned();
+            self.orphan_job_group_if_ours_is_orphaned();
         } else {
             stop();
         }
@@ -585,7 +585,7 @@ fn has_stop_signal(incoming: &[Incoming]) -> bool {
 }
 
 /// Returns whether a job was killed by SIGTERM, or exited with 143, which is how a shell reports SIGTERM.
-fn may_be_shutdown(ended: Ended) -> bool {
+fn was_ended_by_sigterm(ended: Ended) -> bool {
     let number = Sig::Term.number();
     match ended {
         Ended::Signaled(signal) => signal == number,

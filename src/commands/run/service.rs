@@ -141,7 +141,7 @@ impl ServiceReporter {
     }
 
     /// Notes that other processes have outlived the first one.
-    pub(super) fn note_leftovers(&mut self) {
+    pub(super) fn note_leftover_processes(&mut self) {
         self.has_leftovers = true;
     }
 

@@ -85,14 +85,14 @@ impl Setup {
             terminal: Terminal::open(),
         };
 
-        // With a terminal, `Runner::orphan_job_if_orphaned` decides this later, from the foreground group at job
+        // With a terminal, `Runner::orphan_job_group_if_ours_is_orphaned` decides this later, from the foreground group at job
         // start.
         if setup.terminal.is_none() && terminal::is_orphaned() {
             setup.guard.orphan_job();
         }
         setup
             .guard
-            .confirm_within(spec.claim.ttl.get())
+            .confirm_ready_within(spec.claim.ttl.get())
             .context("cannot start the guard process")?;
         Ok(setup)
     }
@@ -107,7 +107,7 @@ pub(super) struct Helpers {
 /// Starts the guard process, if this host can run a job, and the
 /// process for the job's output if an option needs it.
 pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
-    host::check_for_a_job()?;
+    host::check_can_run_job()?;
 
     let (capture, pipes) = if spec.keep_output || spec.output_on_failure {
         let (capture, pipes) = Capture::fork(spec.output_on_failure)

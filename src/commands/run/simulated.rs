@@ -66,7 +66,7 @@ impl SimulatedRun {
 
     /// Returns the call that counts a refusal in the history.
     pub(crate) fn skip_call(&self, refusal: &Refusal) -> Option<Call> {
-        self.spec.claim.skip_for(refusal).map(Call::Skip)
+        self.spec.claim.skip_to_record(refusal).map(Call::Skip)
     }
 
     /// As at the end of `run`.

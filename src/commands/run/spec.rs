@@ -107,13 +107,13 @@ impl RunSpec {
     /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run.
     /// Earlier versions suggest only that form for a rerun, and the history does not store the
     /// job's input.
-    fn is_repeatable(&self) -> bool {
+    fn can_rerun_without_options(&self) -> bool {
         let has_plain_lock = self.claim.condition.is_none() && !self.claim.terms.is_shared();
         has_plain_lock
             && !self.claim.is_service
             && !self.accepts_other_statuses
-            && config::is_recorded_exactly(&self.command)
-            && !terminal::has_input()
+            && config::is_command_recorded_unchanged(&self.command)
+            && !terminal::stdin_has_text()
     }
 
     /// Returns what is known of a run before its job begins.
@@ -219,7 +219,7 @@ impl RunSpec {
     pub(super) fn context(&self, start: Option<&ScheduledStart>) -> RunContext {
         // Without a directory, no version suggests a command that repeats the run.
         let directory = match &self.directory {
-            Some(directory) if self.is_repeatable() => Some(directory.clone()),
+            Some(directory) if self.can_rerun_without_options() => Some(directory.clone()),
             _ => None,
         };
 
@@ -434,7 +434,7 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
         on_failure: _,
         on_success: _,
         output_on_failure: _,
-        // With these, `status` suggests no command: see `RunSpec::is_repeatable`.
+        // With these, `status` suggests no command: see `RunSpec::can_rerun_without_options`.
         service: _,
         once: _,
         order: _,

@@ -37,7 +37,7 @@ fn check_result(
 ) -> Result<CheckResult, Error> {
     let mut result = CheckResult::default();
     let overview = listing::read_overview(&mut session, filter)?;
-    result.add_rows(&overview, args.max_held);
+    result.add_lease_warnings(&overview, args.max_held);
 
     if let Some(max_age) = args.max_age {
         for key in &filter.keys {
@@ -51,7 +51,7 @@ fn check_result(
             result.add_success(key, last, obstacle, overview.diagnoses.get(key));
         }
     } else {
-        result.add_troubles(&overview, enclosing_key(filter).as_ref());
+        result.add_troubles(&overview, enclosing_key_to_ignore(filter).as_ref());
     }
 
     if let Some(limit) = args.max_skips {
@@ -64,7 +64,7 @@ fn check_result(
 
 /// Returns the key that this check runs under, unless the user has named keys. That key is ignored:
 /// a scheduled check fails on every alarm, and would then keep reporting its own failure.
-fn enclosing_key(filter: &RowFilter) -> Option<Key> {
+fn enclosing_key_to_ignore(filter: &RowFilter) -> Option<Key> {
     if !filter.keys.is_empty() {
         return None;
     }

@@ -32,7 +32,7 @@ impl Table<'_> {
     /// Returns the line that makes all jobs prefer a host, unless the crontab has a preference or its
     /// cron would not pass the variable on.
     pub(crate) fn preference_line(&self, host: &str) -> Option<Addition> {
-        if self.format == Format::Busybox || self.has_preference() {
+        if self.format == Format::Busybox || self.has_preferred_host() {
             return None;
         }
         Some(Addition {
@@ -41,7 +41,7 @@ impl Table<'_> {
         })
     }
 
-    fn has_preference(&self) -> bool {
+    fn has_preferred_host(&self) -> bool {
         self.scheduled_lines().any(|(job, locked)| {
             job.variables.get(PREFER).is_some() || locked.option("prefer").is_some()
         })

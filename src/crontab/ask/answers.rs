@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::proposals::{OneHostSetup, Proposal};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
-use crate::crontab::read::command::in_background;
+use crate::crontab::read::command::command_in_background;
 use crate::crontab::read::comments::{SKIP, SkipOwner};
 use crate::crontab::read::table::Table;
 use crate::crontab::write::comments::{add_to_comment, name_owner_of_skip};
@@ -69,7 +69,7 @@ impl Answers {
         options: &ConvertOptions<'_>,
         host: &dyn CronHost,
     ) -> Result<Draft, LineNote> {
-        let mut draft = self.write_into(table);
+        let mut draft = self.draft_with_comments(table);
         let edit = Table::read(&draft.text, Some(table.format), host)
             .and_then(|commented| convert(&commented, options, host))
             .map_err(|note| LineNote::new(draft.original_line(note.line), note.text))?;
@@ -77,7 +77,7 @@ impl Answers {
         Ok(draft)
     }
 
-    fn write_into(&self, table: &Table<'_>) -> Draft {
+    fn draft_with_comments(&self, table: &Table<'_>) -> Draft {
         let mut lines: Vec<_> = table.lines.iter().map(|line| (*line).to_owned()).collect();
         let mut new_lines = Vec::new();
         let mut annotated_skips = Vec::new();
@@ -104,7 +104,7 @@ impl Answers {
                 continue;
             };
             if answer.needs_background() {
-                lines[job.line - 1] = [job.head, &in_background(job), job.tail].concat();
+                lines[job.line - 1] = [job.head, &command_in_background(job), job.tail].concat();
             }
             if let Some(line) = add_to_comment(&mut lines, job, &answer.text()) {
                 new_lines.push(line + new_lines.len());

@@ -85,7 +85,7 @@ pub(crate) fn propose(
         let review = reviews.remove(&job.line);
         let locked = LockedCommand::parse(job);
         let skip_applies = match &locked {
-            Some(locked) => locked.yields_to_skip_in_install(job),
+            Some(locked) => locked.is_unwrapped_by_skip_in_install(job),
             None => job.is_skipped(),
         };
 
@@ -102,7 +102,7 @@ pub(crate) fn propose(
         } else {
             Proposal {
                 is_routine: was_converted,
-                ..final_proposal(job, Placement::EveryHost, "it has no due times")
+                ..proposal_without_question(job, Placement::EveryHost, "it has no due times")
             }
         };
         proposals.push(proposal);
@@ -138,7 +138,7 @@ pub(crate) fn remarks_on_proposed_lines(
 }
 
 /// Returns a proposal that leaves nothing to ask.
-fn final_proposal(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
+fn proposal_without_question(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     Proposal {
         line: job.line,
         text: shown_line(job),
@@ -160,7 +160,7 @@ fn final_proposal(job: &JobLine<'_>, placement: Placement, reason: &str) -> Prop
 fn hidden_proposal(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     Proposal {
         is_routine: true,
-        ..final_proposal(job, placement, reason)
+        ..proposal_without_question(job, placement, reason)
     }
 }
 
@@ -168,7 +168,8 @@ impl Table<'_> {
     /// Returns whether a comment makes `--install` take the lock off a job.
     pub(crate) fn has_job_to_unlock(&self) -> bool {
         self.jobs.iter().any(|job| {
-            LockedCommand::parse(job).is_some_and(|locked| locked.yields_to_skip_in_install(job))
+            LockedCommand::parse(job)
+                .is_some_and(|locked| locked.is_unwrapped_by_skip_in_install(job))
         })
     }
 
@@ -202,7 +203,8 @@ fn proposal_for_converted_job(
     locked: &LockedCommand<'_>,
     review: Review,
 ) -> Proposal {
-    let mut proposal = final_proposal(job, Placement::OneHost, "it is already converted");
+    let mut proposal =
+        proposal_without_question(job, Placement::OneHost, "it is already converted");
     if let Some(doubt) = review.doubt
         && remedies::may_need_no_lock(doubt)
         && let Some(key) = locked.value("key")
@@ -231,7 +233,7 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
     if job.directive.is_some() {
         return Ok(Proposal {
             is_new: true,
-            ..final_proposal(job, Placement::OneHost, "its comment says so")
+            ..proposal_without_question(job, Placement::OneHost, "its comment says so")
         });
     }
 
@@ -241,13 +243,13 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
         // If a program such as Ansible manages the line, that program decides, so do not ask.
         is_open: job.marker.is_none(),
         // The next deployment would remove a `# dblock: skip` comment inside a managed block.
-        can_be_marked: job.marker.is_none_or(Marker::is_of_one_job),
+        can_be_marked: job.marker.is_none_or(Marker::covers_only_next_job),
         line_instead: remedies::replacement_line(&doubts, wrapper),
-        ..final_proposal(job, Placement::OneHost, NO_DOUBT)
+        ..proposal_without_question(job, Placement::OneHost, NO_DOUBT)
     };
 
     if let Some(&gravest) = doubts.first() {
-        proposal.placement = remedies::placement(gravest);
+        proposal.placement = remedies::placement_for_doubt(gravest);
         proposal.reasons = describe_doubts(gravest, &doubts);
         // Record no answer for a script that looks for a copy of itself: the `# dblock:` comment
         // would silence the warning from --check.
@@ -288,7 +290,7 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
 /// Returns the doubts as clauses, with the remedies that suit the proposal.
 fn describe_doubts(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
     let descriptions = doubts.iter().map(Doubt::to_string);
-    match remedies::placement(gravest) {
+    match remedies::placement_for_doubt(gravest) {
         Placement::EveryHost => descriptions.collect(),
         Placement::Unchanged => descriptions.chain([remedies::remedy(gravest)]).collect(),
         Placement::OneHost => doubts

@@ -9,7 +9,7 @@
 use super::calls::advice_on_calls;
 use super::host_checks::advice_on_host_check;
 use super::passwords::check_mailed_passwords;
-use super::preferences::check_preferences;
+use super::preferences::check_preferred_hosts;
 use super::status::check_hidden_statuses;
 use super::variables::check_refused_variables;
 use crate::cli::{self, OPTIONS_OF_EVERY, advice_on_missing_every};
@@ -38,7 +38,7 @@ pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advi
     let notes = check_alert_delivery(table)
         .chain(check_refused_variables(table))
         .chain(check_mailed_passwords(table))
-        .chain(check_preferences(table, host))
+        .chain(check_preferred_hosts(table, host))
         .chain(check_unreadable_times(table))
         .chain(check_stray_comments(table))
         .chain(check_ignored_zones(table))
@@ -65,7 +65,10 @@ fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNo
                 "write the address there",
             ),
             Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
-            Discarded::MailOnlyOnFailure => ("the -n option stops cron from mailing them", "remove the -n"),
+            Discarded::MailOnlyOnFailure => (
+                "the -n option stops cron from mailing them",
+                "remove the -n",
+            ),
             Discarded::Chronic => (
                 "chronic and cronic show output only after a failure",
                 "start dblock directly",

@@ -3,8 +3,8 @@
 //! Earlier versions lock such an entry and pass it with `--strict`, so this is no `Doubt`.
 
 use super::scripts::{self, Script, has_work};
-use crate::crontab::judge::doubts::has_own_test;
-use crate::crontab::judge::roles::{asks_for_role, does_work, is_test};
+use crate::crontab::judge::doubts::runs_only_after_test;
+use crate::crontab::judge::roles::{does_work, is_test, requests_host_role};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{NamedKeys, named_key};
 use crate::crontab::read::job_line::JobLine;
@@ -23,7 +23,7 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
     let locked = LockedCommand::parse(job)?;
     // Without these options, the success of one host keeps no other from running the job.
     let can_use_up_run = locked.value("every").is_some() || locked.has_once_option();
-    if !can_use_up_run || is_covered_by_doubt(job, &locked, named) {
+    if !can_use_up_run || is_covered_by_own_test_doubt(job, &locked, named) {
         return None;
     }
 
@@ -41,18 +41,18 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
 /// Returns the name of what seems to check the host before a job. Only two patterns are known.
 pub(in crate::crontab) fn find_host_check(command: &[ShellToken]) -> Option<String> {
     scripts::find_in_scripts(command, &|script| {
-        host_check_with_exit(script).or_else(|| host_check_by_request(script))
+        find_host_check_with_exit(script).or_else(|| find_host_check_by_request(script))
     })
 }
 
 /// `CHECK || exit 0; JOB`
-fn host_check_with_exit(script: Script<'_>) -> Option<String> {
+fn find_host_check_with_exit(script: Script<'_>) -> Option<String> {
     let last_work = script.list.iter().rposition(|part| has_work(part.tokens))?;
-    script.list[..last_work].iter().find_map(name_of_check)
+    script.list[..last_work].iter().find_map(name_of_host_check)
 }
 
 /// Returns what a message calls the `CHECK`, if `and_or` ends in `CHECK || exit 0`.
-fn name_of_check(and_or: &AndOr<'_>) -> Option<String> {
+fn name_of_host_check(and_or: &AndOr<'_>) -> Option<String> {
     let [.., check, exit] = &and_or.pipelines[..] else {
         return None;
     };
@@ -82,9 +82,9 @@ fn name_of_check(and_or: &AndOr<'_>) -> Option<String> {
 }
 
 /// `curl URL/primary && JOB`
-fn host_check_by_request(script: Script<'_>) -> Option<String> {
+fn find_host_check_by_request(script: Script<'_>) -> Option<String> {
     let mut steps = script.steps();
-    let request = steps.find(asks_for_role)?;
+    let request = steps.find(requests_host_role)?;
     let precedes_work = steps.any(|step| does_work(&step));
     precedes_work.then(|| request.program().to_owned())
 }
@@ -96,10 +96,14 @@ pub(in crate::crontab) fn describe_host_check(program: &str) -> String {
 }
 
 /// Returns whether the user gets the doubt about a test of its own, or has answered that in `--install`.
-fn is_covered_by_doubt(job: &JobLine<'_>, locked: &LockedCommand<'_>, named: &NamedKeys) -> bool {
+fn is_covered_by_own_test_doubt(
+    job: &JobLine<'_>,
+    locked: &LockedCommand<'_>,
+    named: &NamedKeys,
+) -> bool {
     // The answer "one" puts the generated key into a comment. Any other comment may be about something else.
     let is_answered = named_key(job).is_some_and(|key| looks_generated(&key));
-    has_own_test(locked.command)
+    runs_only_after_test(locked.command)
         && locked.is_converted(job, named)
         && (job.directive.is_none() || is_answered)
 }

@@ -80,7 +80,7 @@ fn why_cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> 
         .and_then(|locked| locked.value("config"))
         .or(job.variable("DBLOCK_CONFIG"));
     let password_file = job.variable("DBLOCK_PASSWORD_FILE");
-    let why = host.password_fault(job.user, password_file, config)?;
+    let why = host.why_password_is_unreadable(job.user, password_file, config)?;
     Some(job.note(why))
 }
 

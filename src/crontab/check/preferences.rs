@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
-use crate::crontab::read::locked::{LockedCommand, runs_job};
+use crate::crontab::read::locked::{LockedCommand, calls_dblock_run};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
 use crate::schedule::{Preference, is_name_of};
 
-pub(super) fn check_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+pub(super) fn check_preferred_hosts(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut notes = notes_on_variables(table, host);
     notes.extend(notes_on_commands(table, host));
     notes
@@ -19,7 +19,7 @@ pub(super) fn check_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec<L
 fn notes_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut notes = Vec::new();
     let assignments = table.variables.all_values(PREFER);
-    let first_run = table.jobs.iter().find(|job| runs_job(job));
+    let first_run = table.jobs.iter().find(|job| calls_dblock_run(job));
     for (at, &(line, list)) in assignments.iter().enumerate() {
         let next_line = match assignments.get(at + 1) {
             Some(&(next_line, _)) => next_line,
@@ -32,7 +32,8 @@ fn notes_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
         // Any job below the variable may be a script that calls dblock. But if all visible calls of
         // dblock are above the variable, the user meant the variable for those calls.
         let has_run_above = first_run.is_some_and(|job| job.line < line);
-        let is_misplaced = below.is_empty() || (has_run_above && !below.iter().any(runs_job));
+        let is_misplaced =
+            below.is_empty() || (has_run_above && !below.iter().any(calls_dblock_run));
         if is_misplaced && !list.is_empty() {
             let text = format!(
                 "{PREFER} applies only to the jobs below it, and none of them is under the lock; \

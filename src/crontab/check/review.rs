@@ -54,7 +54,7 @@ pub(crate) fn check_missing_settings(table: &Table<'_>, host: &dyn CronHost) -> 
             continue;
         };
 
-        if let Some(name) = launch.lost_setting() {
+        if let Some(name) = launch.setting_dropped_by_cron() {
             let file = host.file_for_settings(job.user);
             return Some(job.note(format!(
                 "BusyBox's crond does not pass {name} on; put the setting into {file}"

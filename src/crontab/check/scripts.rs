@@ -53,7 +53,7 @@ impl<'a> Script<'a> {
 
         let inner = Script {
             depth: self.depth + 1,
-            is_failure_ignored: !self.counts_failure_of(and_or),
+            is_failure_ignored: !self.failure_is_not_ignored(and_or),
             ..self
         };
 
@@ -83,7 +83,7 @@ impl<'a> Script<'a> {
     }
 
     /// Returns whether a failure counts, which it does unless the user ignores it with `|| true`.
-    pub(super) fn counts_failure_of(self, and_or: &AndOr<'_>) -> bool {
+    pub(super) fn failure_is_not_ignored(self, and_or: &AndOr<'_>) -> bool {
         let ends_in_true = and_or.pipelines.last().is_some_and(|last| {
             last.runs_on_failure && ["true", ":"].contains(&last.tokens[0].file_name())
         });

@@ -37,7 +37,7 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
     for (job, locked) in &lines {
         let launch = Launch::from_locked(job, locked);
         if let Some(launch) = &launch
-            && let Some(why) = host.settings_fault(launch, &option_arguments(locked))
+            && let Some(why) = host.why_settings_fail(launch, &option_arguments(locked))
             && refusals.insert(why.clone())
         {
             notes.push(job.note(format!("dblock would not start this job: {why}")));

@@ -27,7 +27,7 @@ const FORWARDERS: &str = "grep logger mail tee ts";
 
 pub(in crate::crontab) fn is_certainly_host_local(job: &JobLine<'_>) -> bool {
     let steps = parse_steps(&job.tokens);
-    if !steps.iter().any(is_host_local_step) || substitutes_a_job(job.command) {
+    if !steps.iter().any(is_host_local_step) || has_job_in_substitution(job.command) {
         return false;
     }
 
@@ -45,7 +45,7 @@ pub(in crate::crontab) fn is_certainly_host_local(job: &JobLine<'_>) -> bool {
 /// Returns whether a step only passes on what the previous one prints, or disposes of those files.
 fn handles_output_of(step: &ShellStep, previous: &ShellStep) -> bool {
     let reads_its_output = previous.operator_after == "|" && !does_no_work(previous);
-    reads_its_output && (is_forwarder(step) || disposes_of_files(step))
+    reads_its_output && (only_forwards_output(step) || disposes_of_files(step))
 }
 
 pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
@@ -83,17 +83,17 @@ fn tidies_local_files(arguments: &[&str]) -> bool {
 
     let starts_a_job = arguments
         .windows(2)
-        .any(|pair| pair[0].starts_with("-exec") && !is_disposer(pair[1]));
+        .any(|pair| pair[0].starts_with("-exec") && !is_file_cleanup_program(pair[1]));
     !starts_a_job
 }
 
-fn is_disposer(program: &str) -> bool {
+fn is_file_cleanup_program(program: &str) -> bool {
     let name = program.strip_prefix("/usr").unwrap_or(program);
     is_among(DISPOSERS, name.strip_prefix("/bin/").unwrap_or(name))
 }
 
 fn disposes_of_files(step: &ShellStep) -> bool {
-    step.program() == "xargs" && step.operands().next().is_some_and(is_disposer)
+    step.program() == "xargs" && step.operands().next().is_some_and(is_file_cleanup_program)
 }
 
 pub(super) fn is_within(path: &str, directory: &str) -> bool {
@@ -116,7 +116,7 @@ pub(super) fn does_no_work(step: &ShellStep) -> bool {
     }
 }
 
-pub(super) fn is_forwarder(step: &ShellStep) -> bool {
+pub(super) fn only_forwards_output(step: &ShellStep) -> bool {
     step.is_system_program() && step.is_one_of(FORWARDERS)
 }
 
@@ -128,7 +128,7 @@ pub(super) fn is_reload(step: &ShellStep) -> bool {
 }
 
 /// Returns whether a command has `$(…)` or backticks around anything that could be a job.
-fn substitutes_a_job(command: &str) -> bool {
+fn has_job_in_substitution(command: &str) -> bool {
     const HARMLESS: [&str; 4] = ["(", "date", "hostname", "shuf"];
 
     let in_parentheses = command.split("$(").skip(1);

@@ -77,8 +77,8 @@ impl fmt::Display for Doubt {
 pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
     let steps = parse_steps(&job.tokens);
     let scripts = read_scripts(job, &steps, host);
-    let subject = probably_local::upkeep_subject(&steps)
-        .or_else(|| scripts.iter().find_map(ScriptFile::host_local_subject));
+    let subject = probably_local::maintained_host_part(&steps)
+        .or_else(|| scripts.iter().find_map(ScriptFile::maintained_host_part));
 
     let mut doubts = Vec::new();
     if let Some(subject) = subject {
@@ -87,22 +87,25 @@ pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) ->
     if names_host(job, host) {
         doubts.push(Doubt::NamesHost);
     }
-    if has_own_test(&job.tokens) {
+    if runs_only_after_test(&job.tokens) {
         doubts.push(doubt_about_test(job));
     }
-    if is_dispatcher(job, &steps) {
+    if is_task_scheduler(job, &steps) {
         doubts.push(Doubt::Dispatcher);
     }
     if let Some(marker) = job.marker {
         doubts.push(Doubt::WrittenBy(marker));
     }
-    if has_dated_release(job.command) {
+    if has_dated_release_path(job.command) {
         doubts.push(Doubt::DatedRelease);
     }
-    if let Some(filter) = final_filter(&steps) {
+    if let Some(filter) = last_pipe_filter(&steps) {
         doubts.push(Doubt::EndsIn(filter));
     }
-    if let Some(program) = scripts.iter().find_map(ScriptFile::self_search_program) {
+    if let Some(program) = scripts
+        .iter()
+        .find_map(ScriptFile::program_checking_for_own_copy)
+    {
         doubts.push(Doubt::LooksForItself(program));
     }
     doubts
@@ -135,7 +138,7 @@ fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
 }
 
 /// Returns whether a job runs only after a test whose result may differ from host to host.
-pub(in crate::crontab) fn has_own_test(command: &[ShellToken]) -> bool {
+pub(in crate::crontab) fn runs_only_after_test(command: &[ShellToken]) -> bool {
     let steps = parse_steps(command);
     let Some((_, before_last)) = steps.split_last() else {
         return false;
@@ -146,7 +149,7 @@ pub(in crate::crontab) fn has_own_test(command: &[ShellToken]) -> bool {
         .iter()
         .filter(|step| step.decides_next_command() && may_be_test(step))
         .any(|test| {
-            !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, &steps)
+            !is_harmless_date_test(test, has_usual_form) && !is_followed_only_by_true(test, &steps)
         })
 }
 
@@ -168,7 +171,7 @@ fn is_harmless_date_test(test: &ShellStep, has_usual_form: bool) -> bool {
 
 /// Returns whether a test is followed only by `true`, which hides the test's exit status, as in
 /// `job | grep x || true`.
-fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
+fn is_followed_only_by_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
     // The entry that dblock suggests for `JOB; grep … || true` ends in `exit $s`.
     let steps = match steps {
         [rest @ .., last] if last.is_one_of("exit") => rest,
@@ -177,7 +180,7 @@ fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
     matches!(steps, [.., before, last] if std::ptr::eq(before, test) && last.is_one_of("true :"))
 }
 
-pub(in crate::crontab) fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+pub(in crate::crontab) fn is_task_scheduler(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     // Laravel and Crunz, Magento, Yii, Symfony, TYPO3 and CodeIgniter.
     const TASKS: &str =
         "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";
@@ -190,7 +193,7 @@ pub(in crate::crontab) fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) 
     })
 }
 
-pub(crate) fn has_dated_release(command: &str) -> bool {
+pub(crate) fn has_dated_release_path(command: &str) -> bool {
     command.split([' ', '\t']).any(|word| {
         let mut parts = word.split('/');
         // The last part of a path is taken for a file, whose date does not matter. But a job may
@@ -202,7 +205,7 @@ pub(crate) fn has_dated_release(command: &str) -> bool {
     })
 }
 
-fn final_filter(steps: &[ShellStep]) -> Option<&'static str> {
+fn last_pipe_filter(steps: &[ShellStep]) -> Option<&'static str> {
     let last = steps.last().filter(|last| last.operator_after != "&")?;
     FILTERS.into_iter().find(|name| *name == last.program())
 }

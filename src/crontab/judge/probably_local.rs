@@ -3,7 +3,7 @@
 //! This goes by names, which can mislead. So it leads only to a question or a warning.
 
 use super::certainly_local::{
-    does_no_work, is_forwarder, is_host_local_step, is_reload, is_within,
+    does_no_work, is_host_local_step, is_reload, is_within, only_forwards_output,
 };
 use crate::crontab::read::steps::{ShellStep, is_among};
 
@@ -90,9 +90,12 @@ const SUBJECTS: [UpkeepSubject; 11] = [
 ];
 
 /// Returns the part of its host that a command seems to look after.
-pub(super) fn upkeep_subject(steps: &[ShellStep]) -> Option<&'static str> {
+pub(super) fn maintained_host_part(steps: &[ShellStep]) -> Option<&'static str> {
     let work: Vec<_> = steps.iter().filter(|step| is_work(step)).collect();
-    if let Some(subject) = work.iter().find_map(|step| upkeep_subject_of_step(step)) {
+    if let Some(subject) = work
+        .iter()
+        .find_map(|step| host_part_maintained_by_step(step))
+    {
         return Some(subject);
     }
 
@@ -108,10 +111,10 @@ pub(super) fn upkeep_subject(steps: &[ShellStep]) -> Option<&'static str> {
 }
 
 fn is_work(step: &ShellStep) -> bool {
-    !does_no_work(step) && !is_forwarder(step) && !step.is_one_of(". source")
+    !does_no_work(step) && !only_forwards_output(step) && !step.is_one_of(". source")
 }
 
-fn upkeep_subject_of_step(step: &ShellStep) -> Option<&'static str> {
+fn host_part_maintained_by_step(step: &ShellStep) -> Option<&'static str> {
     let has_verb = |verbs| step.operands().take(2).any(|word| is_among(verbs, word));
     if step.script().starts_with("/etc/init.d/") {
         return Some("services");
@@ -171,11 +174,11 @@ fn descriptive_words(step: &ShellStep, script: &str) -> Vec<String> {
 
 /// Returns the part of its host that a line of a script looks after. Scripts do all kinds of things
 /// on the side, so only the plainest cases count.
-pub(super) fn upkeep_subject_in_script(steps: &[ShellStep]) -> Option<&'static str> {
+pub(super) fn host_part_maintained_in_script(steps: &[ShellStep]) -> Option<&'static str> {
     steps
         .iter()
         .filter(|step| is_plainly_upkeep(step))
-        .find_map(upkeep_subject_of_step)
+        .find_map(host_part_maintained_by_step)
 }
 
 fn is_plainly_upkeep(step: &ShellStep) -> bool {

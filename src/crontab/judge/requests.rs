@@ -31,14 +31,14 @@ pub(super) fn transfers_file(request: &ShellStep) -> bool {
         || values_of_option(request, takes_file).any(is_file)
         || (saves_by_default && request.arguments().any(names_file))
         || values_of_option(request, DATA_OPTIONS).any(|data| data.starts_with('@'))
-        || values_of_option(request, "--data-urlencode").any(encodes_file)
+        || values_of_option(request, "--data-urlencode").any(urlencode_reads_file)
         || request.arguments().any(is_file_reference)
-        || arguments_beside_url(request).any(substitutes_file)
+        || arguments_except_url(request).any(has_file_substitution)
 }
 
 /// Returns whether a value of `--data-urlencode` reads a file: `NAME@FILE` does, `NAME=TEXT` does
 /// not.
-fn encodes_file(data: &str) -> bool {
+fn urlencode_reads_file(data: &str) -> bool {
     data.split('=')
         .next()
         .is_some_and(|name| name.contains('@'))
@@ -49,7 +49,7 @@ fn is_file_reference(word: &str) -> bool {
     word.starts_with('@') || word.contains("=@") || word.contains("=<")
 }
 
-fn substitutes_file(word: &str) -> bool {
+fn has_file_substitution(word: &str) -> bool {
     word.contains("$(cat ") || word.contains("`cat ") || word.contains("$(<")
 }
 
@@ -59,7 +59,7 @@ pub(super) fn is_file(path: &str) -> bool {
 
 /// Returns the arguments in which a substitution may supply something to send. In the URL, it usually only supplies
 /// an address or an id, as in a ping.
-pub(in crate::crontab) fn arguments_beside_url(request: &ShellStep) -> impl Iterator<Item = &str> {
+pub(in crate::crontab) fn arguments_except_url(request: &ShellStep) -> impl Iterator<Item = &str> {
     request
         .arguments()
         .filter(|word| !is_url(&as_url(word)))

@@ -18,7 +18,7 @@ pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
 
     let all_test_a_result = tests
         .iter()
-        .all(|test| reads_status(test, &variables) || is_own_program(test));
+        .all(|test| reads_status(test, &variables) || condition_is_the_job(test));
     let mut from_first_test = steps.iter().skip_while(|step| !is_deciding_test(step));
     if all_test_a_result && from_first_test.all(is_message) {
         return true;
@@ -38,7 +38,7 @@ fn reads_status(test: &ShellStep, status_variables: &[&str]) -> bool {
         .any(|name| status_variables.contains(&name))
 }
 
-fn is_own_program(test: &ShellStep) -> bool {
+fn condition_is_the_job(test: &ShellStep) -> bool {
     role_of_step(&test.as_non_condition()) == Role::Job
 }
 

@@ -56,20 +56,21 @@ pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
 /// Unlike [`is_test`], this counts any program that is named after the role of a host. That is enough to leave an
 /// entry unchanged, but not to pass over its status: `backup-master` is a job.
 pub(super) fn may_be_test(step: &ShellStep) -> bool {
-    is_test(step) || is_named_after_role(step)
+    is_test(step) || is_named_after_host_role(step)
 }
 
-fn is_named_after_role(step: &ShellStep) -> bool {
+fn is_named_after_host_role(step: &ShellStep) -> bool {
     has_word_in_name(step, ROLES_OF_HOST)
 }
 
 /// Returns whether a step is a request such as `curl URL/primary`. The role has to be the whole end of the path,
 /// because `…/sync-master-data` is a job.
-pub(in crate::crontab) fn asks_for_role(step: &ShellStep) -> bool {
-    role_of_step(&step.as_non_condition()) == Role::Ping && step.operands().any(ends_in_role)
+pub(in crate::crontab) fn requests_host_role(step: &ShellStep) -> bool {
+    role_of_step(&step.as_non_condition()) == Role::Ping
+        && step.operands().any(url_ends_in_host_role)
 }
 
-fn ends_in_role(url: &str) -> bool {
+fn url_ends_in_host_role(url: &str) -> bool {
     let address = url.split('?').next().unwrap_or_default();
     let Some((before, name)) = address.trim_end_matches('/').rsplit_once('/') else {
         return false;

@@ -66,15 +66,17 @@ impl ScriptFile {
     }
 
     /// Returns the part of the host that the script maintains, such as "logs".
-    pub(super) fn host_local_subject(&self) -> Option<&'static str> {
+    pub(super) fn maintained_host_part(&self) -> Option<&'static str> {
         self.code_lines()
             .filter_map(shell::tokenize)
-            .find_map(|tokens| probably_local::upkeep_subject_in_script(&parse_steps(&tokens)))
+            .find_map(|tokens| {
+                probably_local::host_part_maintained_in_script(&parse_steps(&tokens))
+            })
     }
 
     /// Returns the program, `pgrep` or `ps`, with which the script looks for a running copy of
     /// itself.
-    pub(super) fn self_search_program(&self) -> Option<&'static str> {
+    pub(super) fn program_checking_for_own_copy(&self) -> Option<&'static str> {
         // The name may be in a variable, so it need not be on the line of the search.
         let uses_own_name = self
             .code_lines()

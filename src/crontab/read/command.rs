@@ -46,7 +46,7 @@ pub(in crate::crontab) fn random_delay(tokens: &[ShellToken]) -> Option<Delay> {
 fn longest_sleep(time: &str) -> Duration {
     let sum = time
         .split('+')
-        .map(greatest_value)
+        .map(upper_bound_of_term)
         .fold(0, u64::saturating_add);
     let seconds_per_unit = match time.chars().last() {
         Some('m') => 60,
@@ -57,7 +57,7 @@ fn longest_sleep(time: &str) -> Duration {
 }
 
 /// Returns an upper bound for one term of a sum.
-fn greatest_value(term: &str) -> u64 {
+fn upper_bound_of_term(term: &str) -> u64 {
     let product = term
         .split(|c: char| !c.is_ascii_digit())
         .filter_map(|digits| digits.parse::<u64>().ok())
@@ -77,7 +77,7 @@ pub(in crate::crontab) fn can_run_without_shell(job: &JobLine<'_>, tokens: &[She
     are_plain_words(tokens)
         && job.cut.is_none()
         // Otherwise, undoing the conversion would remove a shell that has always been there.
-        && script_of_conversion(job, &job.command[span_of(tokens)]).is_none()
+        && unwrap_shell_script(job, &job.command[span_of(tokens)]).is_none()
 }
 
 /// Returns whether a shell would only start a program with these words.
@@ -103,7 +103,7 @@ pub(in crate::crontab) fn wrap_in_shell(job: &JobLine<'_>, tokens: &[ShellToken]
 }
 
 /// Returns a job's command in the form that starts it in the background.
-pub(in crate::crontab) fn in_background(job: &JobLine<'_>) -> String {
+pub(in crate::crontab) fn command_in_background(job: &JobLine<'_>) -> String {
     let is_list = job
         .tokens
         .iter()
@@ -141,7 +141,7 @@ pub(in crate::crontab) fn is_built_in(name: &str) -> bool {
 
 /// Returns the command that a conversion has put under the lock as these words.
 pub(in crate::crontab) fn original_command(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
-    let Some(script) = script_of_conversion(job, &job.command[span_of(tokens)]) else {
+    let Some(script) = unwrap_shell_script(job, &job.command[span_of(tokens)]) else {
         return job.command[tokens[0].span.start..].to_owned();
     };
     restore_date_test(&script).unwrap_or(script)
@@ -160,7 +160,7 @@ fn quoted_shell(job: &JobLine<'_>) -> String {
 }
 
 /// Returns the script of `SHELL -c '…'`.
-pub(in crate::crontab) fn script_of_conversion(job: &JobLine<'_>, command: &str) -> Option<String> {
+pub(in crate::crontab) fn unwrap_shell_script(job: &JobLine<'_>, command: &str) -> Option<String> {
     let [shell, option, script] = &shell::tokenize(command)?[..] else {
         return None;
     };

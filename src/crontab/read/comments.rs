@@ -104,7 +104,7 @@ pub(in crate::crontab) struct Marker {
 }
 
 impl Marker {
-    pub(in crate::crontab) fn is_of_one_job(self) -> bool {
+    pub(in crate::crontab) fn covers_only_next_job(self) -> bool {
         self.extent == Extent::NextJob
     }
 }
@@ -144,7 +144,7 @@ pub(super) struct Markers {
 
 impl Markers {
     /// Reads a comment, which is given without its `#`.
-    pub(in crate::crontab) fn read(&mut self, line: usize, comment: &str) {
+    pub(in crate::crontab) fn read_comment(&mut self, line: usize, comment: &str) {
         let text = comment.trim_start_matches(['#', ' ', '\t']).to_lowercase();
         if let Some(Extent::Until(end)) = self.of_block.map(|marker| marker.extent)
             && text.starts_with(end)

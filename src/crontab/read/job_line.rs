@@ -192,7 +192,7 @@ fn read_command(
         // Such a line works only under BusyBox. Taken whole, it goes on working there.
         return Ok((shell::tokenize(text).ok_or(unclosed)?, Some("a quotation")));
     };
-    let cut = cuts_a_word(command, &tokens, input).then_some("a word");
+    let cut = percent_cuts_a_word(command, &tokens, input).then_some("a word");
     Ok((tokens, cut))
 }
 
@@ -209,7 +209,7 @@ fn first_percent(text: &str) -> Option<usize> {
 }
 
 /// Returns whether the `%` at the beginning of `input` stands within a word, as in `date +%F`.
-fn cuts_a_word(command: &str, tokens: &[ShellToken], input: &str) -> bool {
+fn percent_cuts_a_word(command: &str, tokens: &[ShellToken], input: &str) -> bool {
     let touches_word = tokens
         .last()
         .is_some_and(|last| last.is_word() && last.span.end == command.len());

@@ -87,7 +87,7 @@ impl<'a> Launch<'a> {
     }
 
     /// Returns the launch that a job at the end of a crontab would have.
-    pub(crate) fn at_end_of(table: &Table<'a>, store: &StoreArgs) -> Self {
+    pub(crate) fn for_job_at_end_of(table: &Table<'a>, store: &StoreArgs) -> Self {
         Self {
             user: table.jobs.last().and_then(|job| job.user),
             program: "dblock".to_owned(),
@@ -166,7 +166,7 @@ impl<'a> Launch<'a> {
     }
 
     /// Returns a setting of dblock that the crontab has, and that its cron does not pass on.
-    pub(in crate::crontab) fn lost_setting(&self) -> Option<&'a str> {
+    pub(in crate::crontab) fn setting_dropped_by_cron(&self) -> Option<&'a str> {
         if self.format != Format::Busybox {
             return None;
         }

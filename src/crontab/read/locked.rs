@@ -16,7 +16,7 @@ pub(in crate::crontab) fn mentions_dblock(job: &JobLine<'_>) -> bool {
 }
 
 /// Returns whether a command starts `dblock run`, if only within a script.
-pub(in crate::crontab) fn runs_job(job: &JobLine<'_>) -> bool {
+pub(in crate::crontab) fn calls_dblock_run(job: &JobLine<'_>) -> bool {
     LockedCommand::parse(job).is_some() || job.command.contains("dblock run ")
 }
 
@@ -96,7 +96,7 @@ impl<'a> LockedCommand<'a> {
     }
 
     /// Returns whether each start of the line reaches dblock.
-    pub(super) fn is_unconditional(&self) -> bool {
+    pub(super) fn always_reaches_dblock(&self) -> bool {
         const TESTS: [&str; 5] = ["test", "[", "[[", "if", "!"];
         !simple_commands(self.before).any(|command| TESTS.contains(&command[0].file_name()))
     }
@@ -138,15 +138,15 @@ impl<'a> LockedCommand<'a> {
     }
 
     /// Returns whether a `# dblock: skip` makes the filter take the job out of the lock.
-    pub(in crate::crontab) fn yields_to_skip(&self, job: &JobLine<'_>) -> bool {
+    pub(in crate::crontab) fn is_unwrapped_by_skip(&self, job: &JobLine<'_>) -> bool {
         job.is_skipped() && !job.is_directive_stray && self.is_converted(job, &NamedKeys::new())
     }
 
-    /// Like `yields_to_skip`, for `--install`. There a person has decided about each line, so a
+    /// Like `is_unwrapped_by_skip`, for `--install`. There a person has decided about each line, so a
     /// lock that may have been written by someone else is kept.
-    pub(in crate::crontab) fn yields_to_skip_in_install(&self, job: &JobLine<'_>) -> bool {
+    pub(in crate::crontab) fn is_unwrapped_by_skip_in_install(&self, job: &JobLine<'_>) -> bool {
         let has_generated_key = self.value("key").is_some_and(looks_generated);
-        self.yields_to_skip(job) && has_generated_key && job.marker.is_none()
+        self.is_unwrapped_by_skip(job) && has_generated_key && job.marker.is_none()
     }
 
     /// Returns a warning if a part of the command has an effect on hosts that do not run the job.
@@ -199,7 +199,7 @@ impl<'a> LockedCommand<'a> {
     /// Returns the first operator after the job that is not harmless.
     fn unprotected_after(&self) -> Option<&'a ShellToken> {
         for (at, token) in self.after.iter().enumerate() {
-            if !token.is_word() && !is_harmless(token, self.after.get(at + 1)) {
+            if !token.is_word() && !is_harmless_on_every_host(token, self.after.get(at + 1)) {
                 return Some(token);
             }
         }
@@ -208,7 +208,7 @@ impl<'a> LockedCommand<'a> {
 }
 
 /// Returns whether an operator may act on every host, to judge by the token after it.
-fn is_harmless(operator: &ShellToken, next: Option<&ShellToken>) -> bool {
+fn is_harmless_on_every_host(operator: &ShellToken, next: Option<&ShellToken>) -> bool {
     let target = next.map_or("", |token| &*token.text);
     let program = next.map_or("", ShellToken::file_name);
     match &*operator.text {

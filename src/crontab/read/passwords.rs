@@ -90,7 +90,7 @@ fn reads_password(command: &[ShellToken]) -> bool {
     }
     parse_steps(command)
         .first()
-        .is_some_and(|step| has_implicit_option(step) || has_explicit_option(step))
+        .is_some_and(|step| has_option_implying_stdin(step) || has_option_naming_stdin(step))
 }
 
 fn is_sudo_reading_input(command: &[ShellToken]) -> bool {
@@ -101,22 +101,22 @@ fn is_sudo_reading_input(command: &[ShellToken]) -> bool {
         && options.any(|option| is_among("-S -kS -Sk --stdin", &option.text))
 }
 
-fn has_implicit_option(step: &ShellStep) -> bool {
+fn has_option_implying_stdin(step: &ShellStep) -> bool {
     IMPLICIT_OPTIONS.iter().any(|(programs, options)| {
         step.is_one_of(programs) && step.arguments().any(|word| is_among(options, word))
     })
 }
 
-fn has_explicit_option(step: &ShellStep) -> bool {
+fn has_option_naming_stdin(step: &ShellStep) -> bool {
     let words: Vec<_> = step.arguments().collect();
     words.iter().enumerate().any(|(at, word)| {
         let next = words.get(at + 1).copied().unwrap_or_default();
         let (option, value) = word.split_once('=').unwrap_or((word, next));
-        names_password_and_input(option, value)
+        is_password_from_stdin_option(option, value)
     })
 }
 
-fn names_password_and_input(option: &str, value: &str) -> bool {
+fn is_password_from_stdin_option(option: &str, value: &str) -> bool {
     let is_about_secret =
         option == "--key-file" || option.split('-').any(|part| is_among(SECRETS, part));
     let names_input = option.ends_with("-stdin")

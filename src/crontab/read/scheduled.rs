@@ -36,7 +36,7 @@ pub(in crate::crontab) fn scheduled_lines_by_job<'a>(
     let mut jobs: Vec<Vec<ScheduledLine<'a>>> = Vec::new();
     let mut index_by_identity = HashMap::new();
     for job in &table.jobs {
-        let Some(locked) = locked_with_every(job) else {
+        let Some(locked) = locked_command_with_every(job) else {
             continue;
         };
         let Some(mut times) = times_of(job)? else {
@@ -61,7 +61,7 @@ pub(in crate::crontab) fn scheduled_lines_by_job<'a>(
     Ok(jobs)
 }
 
-fn locked_with_every<'a>(job: &'a JobLine<'_>) -> Option<LockedCommand<'a>> {
+fn locked_command_with_every<'a>(job: &'a JobLine<'_>) -> Option<LockedCommand<'a>> {
     LockedCommand::parse(job).filter(|locked| locked.option("every").is_some())
 }
 
@@ -75,7 +75,7 @@ impl ScheduledLine<'_> {
             .directive
             .is_some_and(|text| text.contains("--every"));
         // A variable has a value only when cron runs the line.
-        let is_known = !given.contains('$') && self.locked.is_unconditional();
+        let is_known = !given.contains('$') && self.locked.always_reaches_dblock();
         if is_set_by_comment || !is_known {
             return None;
         }
@@ -154,7 +154,7 @@ pub(crate) fn abandoned_keys(old: &Table<'_>, new: &Table<'_>) -> Vec<Key> {
 
 /// Returns the key of a line with `--every`, unless it is invalid or the shell has to expand it.
 fn scheduled_key(job: &JobLine<'_>) -> Option<Key> {
-    let locked = locked_with_every(job)?;
+    let locked = locked_command_with_every(job)?;
     let key = locked.value("key")?;
     if key.contains(['$', '`']) {
         return None;

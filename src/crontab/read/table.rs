@@ -139,7 +139,7 @@ impl<'a> TableReader<'a> {
             self.is_directive_stray = false;
             self.skip_owner = SkipOwner::None;
         } else if let Some(name) = comments::parse_skip_owner(comment) {
-            if self.has_waiting_skip() {
+            if self.has_pending_skip_directive() {
                 self.skip_owner = SkipOwner::Missing(name);
             }
         } else if comments::resembles_directive(comment) {
@@ -148,20 +148,20 @@ impl<'a> TableReader<'a> {
                 "this comment has no effect; begin it with '# dblock:'",
             );
         } else {
-            self.markers.read(line, comment);
+            self.markers.read_comment(line, comment);
             self.look_for_skip_owner(line, comment);
             self.is_directive_stray |= comments::is_commented_out_entry(comment);
         }
         Ok(())
     }
 
-    fn has_waiting_skip(&self) -> bool {
+    fn has_pending_skip_directive(&self) -> bool {
         self.directive.is_some_and(|(_, text)| text == SKIP)
     }
 
     /// Notes if a comment is the marker of the entry to which the waiting skip belongs.
     fn look_for_skip_owner(&mut self, line: usize, comment: &str) {
-        if !self.has_waiting_skip() || !self.markers.has_removable_entry_at(line) {
+        if !self.has_pending_skip_directive() || !self.markers.has_removable_entry_at(line) {
             return;
         }
 

@@ -23,7 +23,7 @@ impl Times {
     pub(in crate::crontab) fn from_job(job: &JobLine<'_>) -> Result<Option<Self>, String> {
         let (mut fields, mut spread) = match &*job.fields {
             "@reboot" => return Ok(None),
-            fields => cli::earliest_times(fields)?,
+            fields => cli::replace_random_with_earliest(fields)?,
         };
         if job.format == Format::Busybox {
             fields = fields_for_busybox(&fields);

@@ -19,7 +19,7 @@ pub(in crate::crontab) fn certain_usage_error(arguments: &[ShellToken]) -> Optio
     if has_substitution_in_options(arguments) && !blames_literal_word(&error) {
         return None;
     }
-    Some(in_one_line(&error))
+    Some(format_error_in_one_line(&error))
 }
 
 /// Returns the usage error for `true` or `false` after a switch, which [`certain_usage_error`] omits if the
@@ -37,7 +37,7 @@ pub(in crate::crontab) fn stray_word_error(arguments: &[ShellToken]) -> Option<S
     if may_be_within_job || may_be_whole_job {
         return None;
     }
-    Some(in_one_line(&error))
+    Some(format_error_in_one_line(&error))
 }
 
 /// Returns the usage error that dblock probably gives for `expanded`, the arguments with known
@@ -48,8 +48,10 @@ pub(in crate::crontab) fn likely_usage_error(
     expanded: &[ShellToken],
 ) -> Option<String> {
     let error = likely_clap_error(expanded)?;
-    let text = in_one_line(&error);
-    if likely_clap_error(written).is_some_and(|written_error| in_one_line(&written_error) == text) {
+    let text = format_error_in_one_line(&error);
+    if likely_clap_error(written)
+        .is_some_and(|written_error| format_error_in_one_line(&written_error) == text)
+    {
         return Some(text);
     }
 
@@ -91,7 +93,7 @@ pub(in crate::crontab) fn likely_mistakes(
         return Vec::new();
     };
 
-    let mut advice = line.advice_on_months();
+    let mut advice = line.advice_on_month_units();
     if let Some(text) = line.stray_word().and_then(|word| word.advice()) {
         advice.push(text);
     } else if name_before_separator(arguments, line.job_words()).is_some_and(is_missing_program) {
@@ -135,7 +137,7 @@ fn has_substitution_in_options(arguments: &[ShellToken]) -> bool {
     before_job.any(ShellToken::has_substitution)
 }
 
-fn in_one_line(error: &clap::Error) -> String {
+fn format_error_in_one_line(error: &clap::Error) -> String {
     let text = error.to_string();
     let first_paragraph = text.split("\n\n").next().unwrap_or_default();
     let words: Vec<_> = first_paragraph

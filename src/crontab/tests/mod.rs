@@ -57,7 +57,7 @@ impl CronHost for FakeHost {
         Some((*text).to_owned())
     }
 
-    fn password_fault(
+    fn why_password_is_unreadable(
         &self,
         user: Option<&str>,
         file: Option<&str>,
@@ -70,7 +70,7 @@ impl CronHost for FakeHost {
         "/etc/dblock/config.toml"
     }
 
-    fn settings_fault(&self, _: &Launch<'_>, _: &[String]) -> Option<String> {
+    fn why_settings_fail(&self, _: &Launch<'_>, _: &[String]) -> Option<String> {
         None
     }
 

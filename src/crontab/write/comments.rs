@@ -18,7 +18,7 @@ pub(in crate::crontab) fn add_to_comment(
 
     // A program finds its job directly below its marker, so nothing may come between them.
     let line = match job.marker {
-        Some(marker) if marker.is_of_one_job() => marker.line,
+        Some(marker) if marker.covers_only_next_job() => marker.line,
         _ => job.line,
     };
     lines[line - 1].insert_str(0, &format!("# {directive}\n"));

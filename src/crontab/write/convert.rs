@@ -172,7 +172,7 @@ fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &LockedCommand<'_>, change
 /// Leaves a job with `# dblock: skip` to each host.
 fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), LineNote> {
     if let Some(locked) = LockedCommand::parse(job)
-        && loses_lock(job, &locked, mode)
+        && should_unwrap_for_skip(job, &locked, mode)
     {
         let summary = format!("left to each host again{}", advice_to_retire(&locked));
         changes.set_command(job, unwrapped_command(job, &locked), &summary)?;
@@ -187,10 +187,10 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
     Ok(())
 }
 
-fn loses_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode: Mode) -> bool {
+fn should_unwrap_for_skip(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode: Mode) -> bool {
     match mode {
-        Mode::Filter => locked.yields_to_skip(job),
-        Mode::Install { .. } => locked.yields_to_skip_in_install(job),
+        Mode::Filter => locked.is_unwrapped_by_skip(job),
+        Mode::Install { .. } => locked.is_unwrapped_by_skip_in_install(job),
     }
 }
 
@@ -307,7 +307,7 @@ fn align_line(
         wanted.extend(options_in_comment(job)?);
     }
 
-    let command = with_options(job, locked, wanted);
+    let command = command_with_options(job, locked, wanted);
     if is_converted || command != job.command {
         verify_options(job, &command)?;
     }
@@ -315,7 +315,7 @@ fn align_line(
 }
 
 /// Returns a job's command with some options replaced or added.
-fn with_options(
+fn command_with_options(
     job: &JobLine<'_>,
     locked: &LockedCommand<'_>,
     mut wanted: BTreeMap<&str, String>,

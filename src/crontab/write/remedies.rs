@@ -22,7 +22,7 @@ pub(crate) enum Placement {
     Unchanged,
 }
 
-pub(in crate::crontab) fn placement(doubt: Doubt) -> Placement {
+pub(in crate::crontab) fn placement_for_doubt(doubt: Doubt) -> Placement {
     match doubt {
         Doubt::ProbablyHostLocal(_) => Placement::EveryHost,
         Doubt::NamesHost
@@ -79,7 +79,7 @@ pub(in crate::crontab) fn replacement_line(
     }
 
     let in_background = doubts.contains(&Doubt::Dispatcher);
-    Some(wrapper.handwritten_line(&required_options(doubts), in_background))
+    Some(wrapper.line_with_fixed_key(&required_options(doubts), in_background))
 }
 
 /// Returns the filter's warning about a job that it has converted in spite of these doubts.

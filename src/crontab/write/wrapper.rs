@@ -96,7 +96,7 @@ impl<'a> Wrapper<'a> {
         )
     }
 
-    /// Returns the key of [`Self::handwritten_line`].
+    /// Returns the key of [`Self::line_with_fixed_key`].
     pub(in crate::crontab) fn fixed_key(&self) -> String {
         let (name, _) = naming::current_and_legacy_name(self.tokens, self.options.has_password);
         naming::fixed_key(&format!("{}{name}", self.options.prefix), self.job.command)
@@ -104,13 +104,13 @@ impl<'a> Wrapper<'a> {
 
     /// Returns the line that a person would write for the job: with a fixed key and more options,
     /// and perhaps with the job in the background.
-    pub(super) fn handwritten_line(&self, more_options: &str, in_background: bool) -> String {
+    pub(super) fn line_with_fixed_key(&self, more_options: &str, in_background: bool) -> String {
         let job = self.job;
         let start = self.dblock_prefix(&self.fixed_key());
 
         // A random delay goes under the lock here, so that the line needs no --grace.
         let command = if in_background {
-            let script = command::in_background(job);
+            let script = command::command_in_background(job);
             format!("{} -c {}", quote(job.shell()), quoted(&script))
         } else if self.tokens.len() < job.tokens.len() {
             command::wrap_in_shell(job, &job.tokens)

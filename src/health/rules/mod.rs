@@ -373,7 +373,7 @@ fn diagnose_failing_by_history(
     };
 
     let rerun = if past.was_interrupted() {
-        Rerun::as_before(Some(who))
+        Rerun::as_same_user_and_host(Some(who))
     } else {
         Rerun::after_a_fix(Some(who))
     };
@@ -459,7 +459,7 @@ fn diagnose_failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 
     let rerun = if schedule.job.has_recorded_interruption() {
-        Rerun::as_before(None)
+        Rerun::as_same_user_and_host(None)
     } else {
         Rerun::after_a_fix(None)
     };
@@ -486,7 +486,7 @@ fn diagnose_late(facts: Facts<'_>) -> Option<Diagnosis> {
         );
     }
 
-    let rerun = Rerun::as_before(facts.last_runner());
+    let rerun = Rerun::as_same_user_and_host(facts.last_runner());
     Some(rerun.diagnosis(facts, DiagnosisKind::Late, &headline))
 }
 

@@ -43,7 +43,7 @@ impl Backlog {
 
     /// Moves the pieces to a file in `directory` if they exceed [`IN_MEMORY_MAX`]. An error loses
     /// nothing.
-    pub(super) fn spill(&mut self, directory: &Path) -> io::Result<()> {
+    pub(super) fn spill_to_disk(&mut self, directory: &Path) -> io::Result<()> {
         if self.bytes_in_memory <= IN_MEMORY_MAX {
             return Ok(());
         }

@@ -68,7 +68,7 @@ pub(super) fn run(
     pipes: [Option<PipeReader>; 2],
     holds_back: bool,
 ) -> io::Result<()> {
-    fork::detach()?;
+    fork::become_group_leader_and_subreaper()?;
 
     // Moves both streams to descriptors that can be closed, because their reader waits for EOF.
     let stdout = io::stdout().as_fd().try_clone_to_owned()?;
@@ -208,7 +208,7 @@ impl Pump {
         }
 
         let directory = std::env::temp_dir();
-        if let Err(error) = self.backlog.spill(&directory) {
+        if let Err(error) = self.backlog.spill_to_disk(&directory) {
             self.faults.not_held = Some(format!("{}: {error}", directory.display()));
             self.handling = Handling::Pass;
         }

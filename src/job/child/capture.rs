@@ -34,7 +34,7 @@ impl From<io::Error> for CaptureError {
 /// Returns the output of a script that succeeds within `limit`. The script does not inherit the
 /// variables in `remove`. Its standard error is discarded, because it may contain the secret.
 #[expect(unsafe_code, reason = "the child sets itself up before exec")]
-pub(crate) fn capture(
+pub(crate) fn capture_script_output(
     script: &str,
     remove: &[&str],
     limit: Duration,
@@ -53,7 +53,7 @@ pub(crate) fn capture(
             // The store's thread blocks all signals.
             SigSet::empty().thread_set_mask()?;
             nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
-            origin::restore()
+            origin::restore_signals_and_core_limit()
         });
     }
 
@@ -108,7 +108,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(20);
 
     fn result_of(script: &str, limit: Duration) -> Result<String, String> {
-        capture(script, &[], limit).map_err(|error| match error {
+        capture_script_output(script, &[], limit).map_err(|error| match error {
             CaptureError::TimedOut => "too slow".to_owned(),
             CaptureError::Failed(why) => why,
         })

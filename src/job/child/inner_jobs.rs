@@ -71,5 +71,5 @@ fn receives_signal(dblock: &Entry, sig: Sig, was_signalled: bool) -> bool {
     // A signal that was sent and is no longer pending has arrived. If it is still blocked, its
     // handler is running at this moment.
     let has_arrived = was_signalled && !access.has_pending(sig.number());
-    dblock.catches(sig.number()) && (has_arrived || !access.blocks(sig.number()))
+    dblock.has_signal_handler(sig.number()) && (has_arrived || !access.blocks(sig.number()))
 }

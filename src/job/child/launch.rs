@@ -53,7 +53,7 @@ pub(super) fn start(
         spec.heir_of
             .is_some_and(|group| tty.is_in_foreground(group))
     });
-    let invitation = witness.map(Witness::group_joiner);
+    let invitation = witness.map(Witness::join_group_callback);
     let inherited = spec.inherited;
     let parent = getpid();
 
@@ -141,12 +141,12 @@ impl Helper {
         remove: &[&str],
         set: &[(&'static str, String)],
     ) -> io::Result<Self> {
-        Self::start_with(Stdio::null(), None, script, remove, set)
+        Self::start_with_streams(Stdio::null(), None, script, remove, set)
     }
 
     /// Like `start`, but with the given input and an optional file for the output.
     #[expect(unsafe_code, reason = "the child sets itself up before exec")]
-    pub(crate) fn start_with(
+    pub(crate) fn start_with_streams(
         input: Stdio,
         output: Option<&fs::File>,
         script: &OsStr,
@@ -167,7 +167,7 @@ impl Helper {
         }
 
         // SAFETY: sigaction and setrlimit are async-signal-safe.
-        unsafe { command.pre_exec(origin::restore) };
+        unsafe { command.pre_exec(origin::restore_signals_and_core_limit) };
         Ok(Self(command.spawn()?))
     }
 

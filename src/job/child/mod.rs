@@ -26,7 +26,7 @@ use std::sync::Arc;
 use nix::libc;
 use nix::unistd::{Pid, getpgid, getpid};
 
-pub(crate) use self::capture::{CaptureError, capture};
+pub(crate) use self::capture::{CaptureError, capture_script_output};
 pub(super) use self::inner_jobs::{GUARD_NAME, SPARE_NAME};
 pub use self::launch::{Helper, JobSpec, replace};
 pub(crate) use self::launch::{output_of, run_to_completion, shell_advice};
@@ -130,7 +130,7 @@ impl Job {
     pub fn forward(&mut self, sig: Sig) {
         if sig.asks_to_stop() && !self.gone {
             self.targets.include_whole_tree();
-            let tree = self.survey();
+            let tree = self.list_and_remember_tree();
             self.targets.forward(sig);
             self.ask_the_rest_to_stop(&tree, &[sig], &HashSet::new());
         } else {
@@ -150,7 +150,7 @@ impl Job {
 
     /// Returns the processes of the tree, and remembers them. Call it before the first process
     /// is signalled: those in other pid namespaces drop out of the tree when their parents exit.
-    pub(crate) fn survey(&mut self) -> Vec<Entry> {
+    pub(crate) fn list_and_remember_tree(&mut self) -> Vec<Entry> {
         let tree = self.tree();
         self.targets.remember_tree(&tree);
         self.foreign = processes::in_other_namespaces(&tree);
@@ -225,7 +225,9 @@ impl Job {
         processes::signal_all(&self.foreign, libc::SIGKILL);
 
         let kept = self.separately_reaped_children();
-        let killer = self.killer.get_or_insert_with(TreeKiller::after_survey);
+        let killer = self
+            .killer
+            .get_or_insert_with(TreeKiller::for_surveyed_tree);
         killer.kill_round(Exceptions {
             kept: &kept,
             ..Exceptions::default()
@@ -276,7 +278,7 @@ impl Job {
         }
 
         if self.ended.is_none() {
-            self.check_leader(&mut changes)?;
+            self.collect_leader_changes(&mut changes)?;
         }
 
         // Whatever fails from here on, the changes so far are reported.
@@ -293,14 +295,14 @@ impl Job {
         // The group may be empty only because the other thread has just begun to kill the tree.
         if is_gone && self.targets.is_whole_tree() == was_whole_tree {
             self.gone = true;
-            self.targets.dismiss();
+            self.targets.stop_signalling();
             changes.push(Change::Gone);
         }
         Ok(changes)
     }
 
     /// Adds what has happened to the first process since the last call.
-    fn check_leader(&mut self, changes: &mut Vec<Change>) -> io::Result<()> {
+    fn collect_leader_changes(&mut self, changes: &mut Vec<Change>) -> io::Result<()> {
         if processes::ask(self.leader, Question::Continued)?.is_some() {
             changes.push(Change::Continued);
         }
@@ -314,7 +316,7 @@ impl Job {
             // Dropping the witness ends it, so that it does not count as left behind.
             if let Some(mut witness) = self.witness.take()
                 && let Ended::Signaled(number) = ended
-                && witness.has_interrupted(number)
+                && witness.has_keyboard_sent(number)
             {
                 changes.push(Change::Interrupted(number));
             }
@@ -391,7 +393,7 @@ impl Job {
 
 impl Drop for Job {
     fn drop(&mut self) {
-        self.targets.dismiss();
+        self.targets.stop_signalling();
     }
 }
 

@@ -91,7 +91,7 @@ impl Targets {
             GroupAddress::Pinned(_) => None,
             GroupAddress::Dismissed => return,
         };
-        self.known.signal_outside_of(signalled, number);
+        self.known.signal_outside_group(signalled, number);
     }
 
     /// Makes the job last until every process of its tree is gone. Call it before the signal that
@@ -105,7 +105,7 @@ impl Targets {
     }
 
     pub(super) fn remember_tree(&self, tree: &[Entry]) {
-        self.known.set_listed(tree);
+        self.known.record_listing(tree);
     }
 
     pub(super) fn is_leader_reaped(&self) -> bool {
@@ -123,7 +123,7 @@ impl Targets {
     }
 
     /// Sends no more signals, and lets a pinned group outlive this process.
-    pub(super) fn dismiss(&self) {
+    pub(super) fn stop_signalling(&self) {
         *self.group() = GroupAddress::Dismissed;
     }
 
@@ -146,7 +146,7 @@ mod tests {
         let roster = Roster::new();
         Targets::new(first.pid(), roster.clone()).remember_tree(&[daemon.entry()]);
 
-        roster.stop_or_kill();
+        roster.stop_or_kill_job();
         for probe in [member, daemon] {
             assert_ne!(probe.signals(), "");
         }
@@ -158,7 +158,7 @@ mod tests {
         let targets = Targets::new(first.pid(), Roster::new());
         targets.remember_tree(&[daemon.entry()]);
 
-        targets.dismiss();
+        targets.stop_signalling();
         targets.signal_all(libc::SIGKILL);
         targets.signal_leader(Sig::Term);
         assert_eq!([first.signals(), daemon.signals()], ["", ""]);

@@ -107,12 +107,12 @@ impl Guard {
     ///
     /// Returns an error if the system had no process for it.
     pub fn confirm(&mut self) -> io::Result<()> {
-        self.confirm_within(START_TIMEOUT_MIN)
+        self.confirm_ready_within(START_TIMEOUT_MIN)
     }
 
     /// Like `confirm`, with a timeout based on the lease's `ttl`. A host that takes longer than the
     /// TTL to start a process could not renew the lease either.
-    pub(crate) fn confirm_within(&mut self, ttl: Duration) -> io::Result<()> {
+    pub(crate) fn confirm_ready_within(&mut self, ttl: Duration) -> io::Result<()> {
         let limit = ttl.clamp(START_TIMEOUT_MIN, START_TIMEOUT_MAX);
         if let Some(channel) = &self.channel {
             clock::await_readable(&[channel.as_fd()], limit).ok();
@@ -208,7 +208,7 @@ impl Guard {
                 let now = clock::now();
                 let unanswered_since = *self.unanswered.get_or_insert(now);
                 if now - unanswered_since > timeout {
-                    self.roster.stop_or_kill();
+                    self.roster.stop_or_kill_job();
                     self.kill_adopted();
                 }
             }
@@ -262,7 +262,7 @@ impl Guard {
                     self.channel = None;
                     if self.duty == Duty::Guard {
                         self.duty = Duty::Own;
-                        self.roster.stop_or_kill();
+                        self.roster.stop_or_kill_job();
                         reports.push(Report::Dead);
                     }
                 }
@@ -272,9 +272,9 @@ impl Guard {
         }
 
         if self.duty == Duty::Own {
-            self.check_adopted(&mut reports);
+            self.kill_and_reap_adopted(&mut reports);
         } else {
-            self.track_strangers();
+            self.track_unrelated_children();
         }
         reports
     }
@@ -287,7 +287,7 @@ impl Guard {
     /// Records new strangers, and reaps those that have ended, because in a container
     /// this may be process 1. While the spare lives, what the job leaves behind
     /// becomes its child or the guard's, and not ours.
-    fn track_strangers(&mut self) {
+    fn track_unrelated_children(&mut self) {
         if self.strangers.is_empty() && getpid().as_raw() != 1 {
             return;
         }
@@ -310,7 +310,7 @@ impl Guard {
         }
     }
 
-    fn check_adopted(&mut self, reports: &mut Vec<Report>) {
+    fn kill_and_reap_adopted(&mut self, reports: &mut Vec<Report>) {
         self.kill_adopted();
         // Reaps the killed processes, including the guard.
         for child in self.adopted_children() {
@@ -359,7 +359,7 @@ impl Guard {
         let began = clock::now();
         for _ in 0..KILL_ROUNDS {
             self.killer.kill_round(Exceptions {
-                // `check_adopted` reaps the first process, and reports how it has ended.
+                // `kill_and_reap_adopted` reaps the first process, and reports how it has ended.
                 kept: self.leader.as_slice(),
                 strangers: &self.strangers,
                 // It is killing these processes too, and carries on if dblock is killed.

@@ -23,7 +23,7 @@ pub(super) fn run(
     spec: &JobSpec,
     roster: &Roster,
 ) -> io::Result<()> {
-    fork::detach()?;
+    fork::become_group_leader_and_subreaper()?;
     let (guard, ()) = fork::spawn(GUARD_NAME, (), |_| {
         watch::run(channel, dblock, spec, roster)
     })?;
@@ -40,7 +40,7 @@ pub(super) fn run(
         }
     }
 
-    roster.stop_or_kill();
+    roster.stop_or_kill_job();
     let mut killer = TreeKiller::default();
     loop {
         killer.kill_round(Exceptions::default());

@@ -35,7 +35,7 @@ pub(super) fn run(
     spec: &JobSpec,
     roster: &Roster,
 ) -> io::Result<()> {
-    fork::detach()?;
+    fork::become_group_leader_and_subreaper()?;
     let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
     let children = SignalFd::with_flags(&Signal::SIGCHLD.into(), flags)?;
     let timer = Timer::new()?;
@@ -178,11 +178,11 @@ impl GuardedJob {
         // A survey can miss a process whose parent exits meanwhile. So survey again if the group
         // was signalled before the first survey finished.
         for _ in 0..2 {
-            let tree = self.job.survey();
+            let tree = self.job.list_and_remember_tree();
             let have_signals_waited = self.sentry.on_survey_done(tree.len())?;
             self.sentry
                 .set_may_span_namespaces(self.job.spans_namespaces())?;
-            if !work.is_stop_requested || self.sentry.is_tree_doomed() {
+            if !work.is_stop_requested || self.sentry.is_tree_kill_ordered() {
                 break;
             }
 

@@ -139,7 +139,7 @@ impl Supervisor {
     }
 
     /// Returns whether the job is running, and nothing has asked it to stop.
-    pub(crate) fn is_undisturbed(&self) -> bool {
+    pub(crate) fn runs_without_stop_request(&self) -> bool {
         matches!(self.phase, RunPhase::Running)
     }
 
@@ -241,7 +241,7 @@ impl Supervisor {
             }
             Event::JobInterrupted(number) => self.interrupted = Some(number),
             Event::JobEnded(ended) => self.ended = Some(ended),
-            Event::JobLeft => self.on_leftovers(now, actions),
+            Event::JobLeft => self.on_leftover_processes(now, actions),
             Event::GuardExpired => {
                 self.lease.mark_lost(Loss::Late(self.lease.last_error()));
                 // Handle it now, or an exit in the same batch would look like a normal one.
@@ -282,7 +282,7 @@ impl Supervisor {
             }
             // Confirm the lease before the job continues.
             RunPhase::Running | RunPhase::Stopping(_) if sig == Sig::Cont && self.suspended => {
-                self.lease.require_new_proof(now)
+                self.lease.require_confirming_renewal(now)
             }
             RunPhase::Running if sig.asks_to_stop() => {
                 actions.push(self.forward_stop_signal(sig));
@@ -311,20 +311,23 @@ impl Supervisor {
     /// Returns whether a request to stop goes to the first process alone. If the lease was taken
     /// away, a successor may be running, so no process may go on with its work.
     fn stops_only_first_process(&self) -> bool {
-        self.plan.kill_mode == KillMode::Mixed && self.ended.is_none() && !self.lease.is_taken()
+        self.plan.kill_mode == KillMode::Mixed
+            && self.ended.is_none()
+            && !self.lease.is_gone_or_taken_over()
     }
 
     fn forward_stop_signal(&mut self, sig: Sig) -> Action {
-        self.stop_first_action(sig).unwrap_or(Action::Forward(sig))
+        self.action_to_stop_first_process(sig)
+            .unwrap_or(Action::Forward(sig))
     }
 
     fn terminate(&mut self) -> Action {
-        self.stop_first_action(Sig::Term)
+        self.action_to_stop_first_process(Sig::Term)
             .unwrap_or(Action::Terminate(Scope::Tree))
     }
 
     /// Returns the request for the first process, or `None` if all processes have to get it.
-    fn stop_first_action(&mut self, sig: Sig) -> Option<Action> {
+    fn action_to_stop_first_process(&mut self, sig: Sig) -> Option<Action> {
         if self.stops_only_first_process() {
             self.signal_for_the_rest = Some(sig);
             Some(Action::StopFirst(sig))
@@ -347,7 +350,7 @@ impl Supervisor {
                 }
                 if let RunPhase::Running = self.phase
                     && self.suspended
-                    && self.lease.is_proven()
+                    && self.lease.is_confirmed_by_renewal()
                 {
                     self.suspended = false;
                     actions.push(Action::Resume);
@@ -414,7 +417,7 @@ impl Supervisor {
     }
 
     /// The first process has ended, and other processes of the job still run.
-    fn on_leftovers(&mut self, now: Tick, actions: &mut Vec<Action>) {
+    fn on_leftover_processes(&mut self, now: Tick, actions: &mut Vec<Action>) {
         if !matches!(self.phase, RunPhase::Running) {
             return;
         }
@@ -473,7 +476,7 @@ impl Supervisor {
         };
         self.lease.begin_release(end, occasion, now);
 
-        if self.must_be_recorded(&outcome) {
+        if self.would_rerun_without_release(&outcome) {
             self.lease.retry_until_expiry();
         } else if self.was_asked_to_stop {
             self.lease.hurry_release();
@@ -482,7 +485,7 @@ impl Supervisor {
     }
 
     /// Returns whether the job would be repeated if the release did not arrive.
-    fn must_be_recorded(&self, outcome: &Outcome) -> bool {
+    fn would_rerun_without_release(&self, outcome: &Outcome) -> bool {
         self.plan.runs_once && self.is_success(outcome)
     }
 
@@ -503,9 +506,9 @@ impl Supervisor {
     }
 
     fn start_if_lease_proven(&mut self, now: Tick, actions: &mut Vec<Action>) {
-        if let Some(why) = self.lease.reject_if_unproven(now) {
+        if let Some(why) = self.lease.reject_if_unconfirmed(now) {
             self.phase = RunPhase::Over(Outcome::Unproven(why.to_owned()));
-        } else if !self.lease.is_being_proven() {
+        } else if !self.lease.needs_confirming_renewal() {
             self.phase = RunPhase::Running;
             actions.push(Action::Start(self.lease.kill_at()));
         }
@@ -637,7 +640,7 @@ impl Supervisor {
                 actions.push(Action::Say(Note::LostBefore));
             }
         } else if let Some(why) = self.lease.release_error()
-            && (!left.is_zero() || self.must_be_recorded(outcome))
+            && (!left.is_zero() || self.would_rerun_without_release(outcome))
         {
             actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
         } else if let Some(why) = self.lease.replication_error() {

@@ -140,11 +140,11 @@ impl Acquisition {
     /// Returns the machine and its first step.
     #[cfg(test)]
     pub(crate) fn begin(wanted: AcquireParams, rng: AcquireRng, now: Tick) -> (Self, Step) {
-        Self::begin_late(wanted, rng, now, now)
+        Self::begin_already_waiting(wanted, rng, now, now)
     }
 
     /// Returns the machine and its first step, for a caller that has been waiting since `started`.
-    pub(crate) fn begin_late(
+    pub(crate) fn begin_already_waiting(
         wanted: AcquireParams,
         rng: AcquireRng,
         started: Tick,

@@ -29,12 +29,12 @@ impl Acquisition {
 
     /// Makes the waiter ask for its place in the queue before it first sleeps there, at the cost of
     /// two more calls.
-    pub(crate) fn learn_place_first(&mut self) {
+    pub(crate) fn request_place_before_sleeping(&mut self) {
         self.queue.ask_for_place();
     }
 
     /// Returns whether the waiter is about to learn its place in the queue.
-    pub(crate) fn is_learning_place(&self) -> bool {
+    pub(crate) fn is_awaiting_queue_place(&self) -> bool {
         self.queue.needs_place() && !self.is_pausing()
     }
 

@@ -6,7 +6,7 @@ use crate::lock::{Grant, Holder, State, Terms};
 use crate::system::clock::Tick;
 
 /// Returns whether a row keeps us out of every slot, and not just out of its own.
-fn closes_key(row: &Holder, terms: &Terms) -> bool {
+fn excludes_from_all_slots(row: &Holder, terms: &Terms) -> bool {
     row.state == State::Blocked || row.is_intent() || row.conflicts_with(terms)
 }
 
@@ -25,17 +25,17 @@ impl Acquisition {
         now: Tick,
     ) -> Step {
         self.store_contact.note_rows_returned();
-        self.stray_rows.find_own_in(&rows);
+        self.stray_rows.note_own_attempts_in(&rows);
         if self.aborted.is_some() {
             return self.end_after_abort(now);
         }
 
         let terms = self.wanted.terms;
-        let intent = self.take_own_intent(&mut rows);
+        let intent = self.extract_own_writer_intent(&mut rows);
         rows.retain(|row| !self.stray_rows.is_outdated(row));
         let expired = rows
             .iter()
-            .find(|row| row.must_be_cleared(&terms))
+            .find(|row| row.needs_takeover_before_run(&terms))
             .map(|row| row.grant.clone());
 
         let mut obstacles = rows;
@@ -51,7 +51,9 @@ impl Acquisition {
             return self.end_as_busy(obstacles, now);
         }
 
-        let is_closed = obstacles.iter().any(|row| closes_key(row, &terms));
+        let is_closed = obstacles
+            .iter()
+            .any(|row| excludes_from_all_slots(row, &terms));
         let reserved = self.queue.reserved_slots();
         let empty_slot = self.rng.pick_free_slot(&self.wanted, &obstacles, reserved);
         let free_slot = if is_closed { None } else { empty_slot };
@@ -75,7 +77,7 @@ impl Acquisition {
 
         self.queue.count_poll();
         match intent {
-            Some(intent) => self.keep_intent(intent, now),
+            Some(intent) => self.renew_intent_if_due(intent, now),
             None if !must_yield && self.needs_intent() => self.declare_intent(now),
             None => self.wait_in_queue(now),
         }
@@ -118,21 +120,21 @@ impl Acquisition {
         let terms = self.wanted.terms;
         // With a fixed slot, the holders of other slots are irrelevant.
         if let Some(slot) = self.wanted.slot {
-            obstacles.retain(|row| closes_key(row, &terms) || row.grant.slot == slot);
+            obstacles.retain(|row| excludes_from_all_slots(row, &terms) || row.grant.slot == slot);
         }
 
         let waited = self.time_waited_at_last_read();
         if let Some(start) = &self.wanted.scheduled_start
             && let Some(run) = obstacles
                 .iter()
-                .find(|row| start.may_be_served_by(row, waited))
+                .find(|row| start.may_be_lease_for_due_time(row, waited))
         {
             self.wanted.wait_limit = WaitLimit::For(start.standby_limit(run.ttl));
         }
 
         // A reader waits for the writer, and not for the other readers.
         if terms.is_shared() && is_closed {
-            obstacles.retain(|row| closes_key(row, &terms));
+            obstacles.retain(|row| excludes_from_all_slots(row, &terms));
         }
         self.key.set_holders(obstacles, now);
 

@@ -103,7 +103,7 @@ impl Acquisition {
         if self.check_ins.stage_before_attempt() == Some(Stage::Arriving) {
             let head_start = self
                 .scheduled_start()
-                .map(ScheduledStart::head_start_of_others)
+                .map(ScheduledStart::delay_for_preferred_hosts)
                 .unwrap_or_default();
             let until = self.started + head_start;
             if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {

@@ -34,7 +34,7 @@ impl Acquisition {
     }
 
     /// Removes this writer's intent from a key's rows, and returns it.
-    pub(super) fn take_own_intent(&mut self, rows: &mut Vec<Holder>) -> Option<Holder> {
+    pub(super) fn extract_own_writer_intent(&mut self, rows: &mut Vec<Holder>) -> Option<Holder> {
         self.queue.set_intent(false);
 
         let index = rows.iter().position(Holder::is_intent)?;
@@ -78,7 +78,7 @@ impl Acquisition {
         self.call_store_for(Purpose::Intent, Call::Acquire(request), now)
     }
 
-    pub(super) fn keep_intent(&mut self, intent: Holder, now: Tick) -> Step {
+    pub(super) fn renew_intent_if_due(&mut self, intent: Holder, now: Tick) -> Step {
         if intent.remaining > intent.ttl * 2 / 3 {
             return self.poll_shared_holders(now);
         }

@@ -5,7 +5,7 @@
 //! no I/O and reads no clock. Its invariants, for any order of events:
 //!
 //! - The lease may be used only once it has more than half of its TTL left.
-//! - It counts as lost once the protected work must begin to stop ([`term_at`](super::Timeline::term_at)),
+//! - It counts as lost once the protected work must begin to stop ([`sigterm_at`](super::Timeline::sigterm_at)),
 //!   whether or not the store responds.
 //! - A loss is permanent, even if a later renewal succeeds.
 //! - The row is kept for as long as possible until the release, because a holder needs time to
@@ -134,12 +134,12 @@ impl HeldLease {
     }
 
     /// Returns whether the lease needs a renewal before it may be used.
-    pub(crate) fn is_being_proven(&self) -> bool {
+    pub(crate) fn needs_confirming_renewal(&self) -> bool {
         matches!(self.phase, LeasePhase::Proving { .. })
     }
 
     /// Begins to release a lease that was not proven in time. Returns the reason, once it is rejected.
-    pub(crate) fn reject_if_unproven(&mut self, now: Tick) -> Option<&str> {
+    pub(crate) fn reject_if_unconfirmed(&mut self, now: Tick) -> Option<&str> {
         self.reject_if_expired(now);
         if let LeasePhase::Proving { by } = self.phase
             && now >= by
@@ -153,15 +153,15 @@ impl HeldLease {
     }
 
     /// Requires a fresh renewal to confirm the lease.
-    pub(crate) fn require_new_proof(&mut self, now: Tick) {
+    pub(crate) fn require_confirming_renewal(&mut self, now: Tick) {
         self.prove_from = now;
         if self.renew_at.is_some() {
             self.renew_at = Some(now);
         }
     }
 
-    /// Returns whether the lease has been renewed since [`HeldLease::require_new_proof`].
-    pub(crate) fn is_proven(&self) -> bool {
+    /// Returns whether the lease has been renewed since [`HeldLease::require_confirming_renewal`].
+    pub(crate) fn is_confirmed_by_renewal(&self) -> bool {
         self.sent >= self.prove_from
     }
 
@@ -225,7 +225,7 @@ impl HeldLease {
 
     /// Returns when the lease counts as lost unless it is renewed.
     pub(crate) fn lost_at(&self) -> Tick {
-        self.plan.timeline.term_at(self.sent)
+        self.plan.timeline.sigterm_at(self.sent)
     }
 
     /// Returns when the protected work must have stopped.
@@ -239,7 +239,7 @@ impl HeldLease {
     }
 
     /// Returns whether the store has reported that the lease is gone or has another owner.
-    pub(crate) fn is_taken(&self) -> bool {
+    pub(crate) fn is_gone_or_taken_over(&self) -> bool {
         matches!(self.lost, Some(Loss::Taken(_)))
     }
 
@@ -250,7 +250,7 @@ impl HeldLease {
 
     /// Returns the time left for the protected work.
     pub(crate) fn time_left(&self, now: Tick) -> Duration {
-        if self.is_over() || self.is_taken() {
+        if self.is_over() || self.is_gone_or_taken_over() {
             Duration::ZERO
         } else {
             self.kill_at() - now
@@ -378,7 +378,7 @@ impl HeldLease {
     #[must_use]
     pub(crate) fn next_step(&mut self, now: Tick) -> Option<StoreRequest> {
         // Called for their effects: each notes a deadline that has passed.
-        self.reject_if_unproven(now);
+        self.reject_if_unconfirmed(now);
         self.check_for_loss(now);
 
         if let Some(limit) = self.due_call_deadline(now)
@@ -466,7 +466,7 @@ impl HeldLease {
 
         self.sent = self.sent.max(sent);
         self.row_seen_at = Some(self.sent);
-        self.renew_at = Some(if self.is_proven() {
+        self.renew_at = Some(if self.is_confirmed_by_renewal() {
             self.plan.timeline.renew_at(self.sent).max(now)
         } else {
             now
@@ -521,7 +521,7 @@ impl HeldLease {
     fn on_takeover(&mut self, rows: Vec<Holder>, now: Tick) {
         self.gone = true;
         self.renew_at = None;
-        if self.is_being_proven() {
+        if self.needs_confirming_renewal() {
             let why = "another holder was granted the key before the lease could be used";
             self.reject(why.to_owned(), now);
         } else if !self.is_over() {
@@ -563,7 +563,7 @@ impl HeldLease {
     /// Rejects an unconfirmed lease that has run out. A renewal would revive its row without
     /// checking the others, although a holder with a different number of slots may have arrived.
     fn reject_if_expired(&mut self, now: Tick) {
-        if self.is_being_proven() && now >= self.kill_at() {
+        if self.needs_confirming_renewal() && now >= self.kill_at() {
             let why = "the lease expired before it could be used: the database or this host is too \
                        slow for this TTL";
             self.reject(why.to_owned(), now);

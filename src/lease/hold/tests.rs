@@ -150,7 +150,7 @@ fn reaction_at_a_renewal(mut lease: HeldLease, error: &StoreError) -> Reaction {
     }
 
     lease.on_reply(now, extended(), now);
-    assert_eq!(lease.reject_if_unproven(now), None, "{error:?}");
+    assert_eq!(lease.reject_if_unconfirmed(now), None, "{error:?}");
     assert_eq!(
         lease.check_for_loss(now + Duration::from_secs(20)),
         None,
@@ -216,8 +216,8 @@ fn a_late_grant_is_confirmed_after_a_refused_login() {
     lease.on_reply(at(16_000), refused, at(16_010));
     assert_eq!(lease.next_step(at(16_010)), Some(StoreRequest::Renew));
     lease.on_reply(at(16_010), extended(), at(16_020));
-    assert_eq!(lease.reject_if_unproven(at(16_020)), None);
-    assert!(!lease.is_being_proven());
+    assert_eq!(lease.reject_if_unconfirmed(at(16_020)), None);
+    assert!(!lease.needs_confirming_renewal());
 }
 
 #[test]
@@ -314,10 +314,10 @@ fn revoked_lease_is_kept_until_the_program_stops() {
 #[test]
 fn is_not_returned_before_it_is_confirmed() {
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
-    assert!(lease.is_being_proven());
+    assert!(lease.needs_confirming_renewal());
     assert_eq!(lease.next_step(at(15_000)), Some(StoreRequest::Renew));
     lease.on_reply(at(15_000), extended(), at(15_100));
-    assert!(!lease.is_being_proven() && !lease.has_begun_release());
+    assert!(!lease.needs_confirming_renewal() && !lease.has_begun_release());
 
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
     assert_eq!(lease.next_step(at(15_000)), Some(StoreRequest::Renew));
@@ -325,7 +325,7 @@ fn is_not_returned_before_it_is_confirmed() {
         lease.next_step(at(24_000)),
         Some(StoreRequest::Release(End::Dropped))
     );
-    assert!(lease.reject_if_unproven(at(24_000)).is_some());
+    assert!(lease.reject_if_unconfirmed(at(24_000)).is_some());
     lease.on_reply(
         at(24_000),
         Reply::Released(Ok(Released::Released)),
@@ -339,7 +339,7 @@ fn rejects_late_grant(sent: Tick, answer: Renewed, now: Tick) -> bool {
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
     assert_eq!(lease.next_step(at(15_000)), Some(StoreRequest::Renew));
     lease.on_reply(sent, Reply::Renewed(Ok(answer)), now);
-    lease.reject_if_unproven(now).is_some()
+    lease.reject_if_unconfirmed(now).is_some()
 }
 
 #[test]
@@ -601,10 +601,10 @@ proptest! {
                 LeaseEvent::Nothing => {}
             }
             let step = lease.next_step(now);
-            let open = !lease.has_begun_release() && !lease.is_being_proven();
+            let open = !lease.has_begun_release() && !lease.needs_confirming_renewal();
             let lost = lease.check_for_loss(now).is_some();
             prop_assert!(lost || !was_lost, "what is lost stays lost");
-            prop_assert!(lost || !open || now < plan().timeline.term_at(good));
+            prop_assert!(lost || !open || now < plan().timeline.sigterm_at(good));
             prop_assert!(!((taken || revoked) && open) || lost);
             prop_assert!(lease.time_left(now) <= plan().timeline.kill_at(good) - now);
             let over = lease.is_over();

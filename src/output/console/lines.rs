@@ -10,7 +10,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde::Serialize;
 
 use crate::lock::Key;
-use crate::output::error_message::{ErrorMessage, lines_of_notice};
+use crate::output::error_message::{ErrorMessage, wrap_notice};
 use crate::output::json_text::json_line;
 use crate::output::screen::terminal_size;
 use crate::output::text::{now_in_rfc3339, sanitize};
@@ -80,7 +80,7 @@ pub(super) fn write_line(level: &str, line: &dyn Display) {
     if let Some(json) = as_json(level, &message) {
         write(&json);
     } else if io::stderr().is_terminal() {
-        write_for_terminal(|columns| lines_of_notice(&message, columns));
+        write_for_terminal(|columns| wrap_notice(&message, columns));
     } else {
         let line = format!("dblock: {message}");
         write(&(truncate_to_bytes(&line, LINE_MAX).to_owned() + "\n"));

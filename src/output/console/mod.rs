@@ -96,7 +96,7 @@ impl Console {
     }
 
     /// Returns whether a person sees the lines of [`Self::report_waiting`] as they are printed.
-    pub(crate) fn is_watched(self) -> bool {
+    pub(crate) fn shows_waiting_to_a_person(self) -> bool {
         !self.quiet && !self.mailed && prints_to_terminal()
     }
 

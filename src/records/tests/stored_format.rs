@@ -432,7 +432,7 @@ fn page_of_a_ledger_with_incident_details() {
     told.note_repeated_kind();
     told.set_unconfirmed_kind(Some("LATE".into()));
     told.note_flap(Duration::from_millis(3), true);
-    told.note_stable(time(2));
+    told.begin_or_keep_stable_time(time(2));
     let page = row(1000, [text, "", "", ""]);
     let (mut ledger, mut written) = (Ledger::default(), Rows::new());
     ledger.update([(&key(), &told)]);

@@ -57,7 +57,7 @@ impl Observer<'_> {
         // A repeated call finds its own invocation recorded, and gets the same answer again.
         if last != Some(start.started) {
             // Of the hosts that start at the same tick, record only the first.
-            if last.is_some_and(|last| is_same_tick(start, last)) {
+            if last.is_some_and(|last| started_together(start, last)) {
                 return None;
             }
             record.add_dropped_start(start.started);
@@ -130,7 +130,7 @@ impl Observer<'_> {
 }
 
 /// Returns whether an invocation came together with an earlier one.
-fn is_same_tick(start: &ScheduledStart, earlier_start: HostTime) -> bool {
+fn started_together(start: &ScheduledStart, earlier_start: HostTime) -> bool {
     start.started.since(earlier_start) < SAME_TICK.min(start.grace())
 }
 

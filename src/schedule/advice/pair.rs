@@ -50,7 +50,7 @@ impl Pair<'_> {
     }
 
     /// Returns whether two hosts have different commands for one program.
-    pub(super) fn are_variants(&self) -> bool {
+    pub(super) fn are_variants_of_one_program(&self) -> bool {
         self.has_same_program() && !self.has_same_host() && !self.has_same_command()
     }
 

@@ -18,7 +18,7 @@ const EXAMPLES: usize = 4;
 impl<'a> Advice<'a> {
     /// Describes the invocations if they keep coming at the wrong times.
     pub(super) fn start_times_mismatch(&self) -> Option<Mismatch> {
-        if !self.are_starts_wrong() {
+        if !self.has_start_time_mismatch() {
             return None;
         }
         Some(self.describe_latest_starts())
@@ -39,7 +39,7 @@ impl<'a> Advice<'a> {
 
     /// Returns whether the invocation times are a mismatch. Dropped invocations count as soon as
     /// they recur. Late or rare invocations count only if the job is overdue.
-    fn are_starts_wrong(&self) -> bool {
+    fn has_start_time_mismatch(&self) -> bool {
         let last_two = self.latest_records(2);
         let are_dropped = count_dropped(&last_two) >= 2;
         if !self.job.is_overdue() {
@@ -138,7 +138,9 @@ impl<'a> Advice<'a> {
         starts.dedup();
 
         let offset = match calendar {
-            Some(calendar) if longest_delay > MINUTE => offset_that_explains(&starts, calendar),
+            Some(calendar) if longest_delay > MINUTE => {
+                utc_offset_fitting_starts(&starts, calendar)
+            }
             _ => None,
         };
         let last_is_late = records.last().is_some_and(|record| self.is_late(record));
@@ -182,7 +184,7 @@ fn count_dropped(records: &[&DueRecord]) -> usize {
 
 /// Returns the nearest other offset from UTC, in seconds, at which each invocation is punctual.
 /// Whole hours come before half hours.
-fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32> {
+fn utc_offset_fitting_starts(starts: &[HostTime], calendar: &Calendar) -> Option<i32> {
     let own = calendar.utc_offset(*starts.last()?);
 
     // The zones of the world lie between -12:00 and +14:00.
@@ -275,7 +277,7 @@ mod tests {
     #[test]
     fn the_nearest_zone_in_which_all_invocations_are_punctual_is_suggested() {
         let nightly = "CRON_TZ=UTC 0 2 * * *".parse().expect("a calendar");
-        let offset = |minutes: [u32; 2]| offset_that_explains(&minutes.map(at), &nightly);
+        let offset = |minutes: [u32; 2]| utc_offset_fitting_starts(&minutes.map(at), &nightly);
         assert_eq!(offset([60, 25 * 60]), Some(3600));
         assert_eq!(offset([60, 25 * 60 + 10]), None);
     }

@@ -132,7 +132,7 @@ impl Observer<'_> {
             .last_seen()
             .is_some_and(|last| records.is_recent_due_time(last));
         let have_just_differed = variants
-            .last_seen_by_id()
+            .last_seen_with_different_id()
             .is_some_and(|last| due_time.since(last) < MIN_ABSENCE);
         let has_kept_any = variants.retain_recent_commands(|last| {
             records.is_recent_due_time(last) || (still_differ && due_time.since(last) < MIN_ABSENCE)

@@ -35,13 +35,13 @@ impl Observer<'_> {
             return None;
         }
 
-        if let Some(other_job) = self.prove_two_jobs(&pair) {
+        if let Some(other_job) = self.skipped_job_if_proven(&pair) {
             return self.record_difference(&pair, other_job, true);
         }
 
         // The ids ignore dates.
         let has_one_id = pair.run.job.id == start.identity.job.id;
-        if pair.has_same_command() || pair.are_variants() || has_one_id {
+        if pair.has_same_command() || pair.are_variants_of_one_program() || has_one_id {
             return None;
         }
 
@@ -68,7 +68,7 @@ impl Observer<'_> {
         may_print: bool,
     ) -> Option<Suspicion> {
         let pair = self.pair_with_run(start)?;
-        if pair.run.is_manual || !pair.are_variants() {
+        if pair.run.is_manual || !pair.are_variants_of_one_program() {
             return None;
         }
 
@@ -89,7 +89,7 @@ impl Observer<'_> {
     pub(super) fn check_for_two_jobs_at_takeover(&mut self, start: &ScheduledStart) {
         if let Some(pair) = self.pair_with_run(start)
             && !pair.run.is_manual
-            && let Some(other_job) = self.prove_two_jobs(&pair)
+            && let Some(other_job) = self.skipped_job_if_proven(&pair)
         {
             self.record_difference(&pair, other_job, true);
         }

@@ -69,7 +69,7 @@ impl ScheduledJob {
     ) -> (HostClock, Option<WrongClock>) {
         let store_time = self.now;
         let skew = (start.started + waited).millis_ahead_of(store_time);
-        let tolerance = default_grace(start.spacing());
+        let tolerance = default_grace(start.distance_to_adjacent_due_time());
 
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
         if start.is_interval() || is_within(skew, tolerance) {
@@ -86,7 +86,7 @@ impl ScheduledJob {
         // the first.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let is_proven_wrong =
-            wrong_clock.refuted || self.has_other_host_just_agreed(start, tolerance);
+            wrong_clock.refuted || self.has_other_host_confirmed_store_clock(start, tolerance);
 
         // Hosts that start together share the entry of the first.
         let is_first = !is_within(wrong_clock.at.millis_after(store_time), tolerance);
@@ -106,7 +106,11 @@ impl ScheduledJob {
     }
 
     /// Returns whether another host has just started the job, by a clock that agrees with the store's.
-    fn has_other_host_just_agreed(&self, start: &ScheduledStart, tolerance: Duration) -> bool {
+    fn has_other_host_confirmed_store_clock(
+        &self,
+        start: &ScheduledStart,
+        tolerance: Duration,
+    ) -> bool {
         self.records.due_times().iter().any(|record| {
             let is_other_host = record.host != start.host();
             let is_recent = is_within(

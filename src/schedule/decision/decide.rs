@@ -101,7 +101,7 @@ pub(in crate::schedule) fn decide(
         .due_record(&start)
         .map_or(0, DueRecord::queue_places_taken);
     // The first places belong to the preferred hosts.
-    let lets_others_go_first = call.waited < call.start.head_start_of_others();
+    let lets_others_go_first = call.waited < call.start.delay_for_preferred_hosts();
     let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
     let polls = match call.stage {
         Stage::Arriving => may_be_needed && !has_queue_place && !start.trigger.is_manual(),

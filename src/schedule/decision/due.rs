@@ -54,7 +54,7 @@ pub enum Every {
 impl Every {
     /// Returns the due time of an invocation, by the same clock.
     pub(in crate::schedule) fn due_time_of<C: Clock>(&self, started: Moment<C>) -> Moment<C> {
-        let [_previous, at, _next] = due_times(self, started);
+        let [_previous, at, _next] = previous_current_and_next_due(self, started);
         at
     }
 
@@ -117,7 +117,7 @@ impl ScheduledStart {
 
     /// Like [`Self::new`], for a [`HostTime`].
     pub(crate) fn starting_at(every: Every, started: HostTime) -> Self {
-        let [previous, due_at, next] = due_times(&every, started);
+        let [previous, due_at, next] = previous_current_and_next_due(&every, started);
         Self {
             every,
             started,
@@ -236,7 +236,7 @@ impl ScheduledStart {
     /// Returns this invocation with its due times recomputed for another schedule or invocation
     /// time.
     pub(in crate::schedule) fn rescheduled(&self, every: Every, started: HostTime) -> Self {
-        let [previous, due_at, next] = due_times(&every, started);
+        let [previous, due_at, next] = previous_current_and_next_due(&every, started);
         Self {
             every,
             started,
@@ -284,7 +284,7 @@ impl ScheduledStart {
 
     /// Returns the time from this invocation's due time to the previous or the next, whichever is
     /// nearer.
-    pub(in crate::schedule) fn spacing(&self) -> Duration {
+    pub(in crate::schedule) fn distance_to_adjacent_due_time(&self) -> Duration {
         self.period().min(self.due_at.since(self.previous))
     }
 
@@ -366,7 +366,7 @@ impl ScheduledStart {
 
     /// Returns how long this invocation waits for the preferred hosts, unless the job is already
     /// done.
-    pub(crate) fn head_start_of_others(&self) -> Duration {
+    pub(crate) fn delay_for_preferred_hosts(&self) -> Duration {
         let Some(preference) = &self.policy.preference else {
             return Duration::ZERO;
         };
@@ -378,12 +378,16 @@ impl ScheduledStart {
         let spare = self
             .cap_to_latest_start(Duration::MAX)
             .saturating_sub(TIME_TO_GET_THE_LOCK);
-        preference.delay_within(self.max_postponement().min(spare).min(self.spare_grace()))
+        preference.delay_within(
+            self.max_postponement()
+                .min(spare)
+                .min(self.remaining_grace()),
+        )
     }
 
     /// Returns how long an invocation may wait without becoming late. This counts from the due
     /// time, because the waits of a script's steps add up.
-    fn spare_grace(&self) -> Duration {
+    fn remaining_grace(&self) -> Duration {
         if self.delay() > self.grace() {
             return Duration::MAX;
         }
@@ -414,7 +418,7 @@ impl ScheduledStart {
     }
 
     /// Returns the time after which a run under another line counts for this invocation's due time.
-    pub(in crate::schedule) fn cover_window_start(&self) -> HostTime {
+    pub(in crate::schedule) fn earliest_run_that_counts(&self) -> HostTime {
         let half_period = self.due_at.since(self.previous) / 2;
         let lead = match self.every {
             Every::Interval(_) => half_period,
@@ -424,8 +428,8 @@ impl ScheduledStart {
     }
 
     /// Returns the time from which a run counts for the next due time instead.
-    fn cover_window_end(&self) -> HostTime {
-        self.due_at + self.spacing() / 2
+    fn cutoff_for_runs_that_count(&self) -> HostTime {
+        self.due_at + self.distance_to_adjacent_due_time() / 2
     }
 
     /// Returns a checksum of the crontab fields, or 0 for an interval.
@@ -440,9 +444,10 @@ impl ScheduledStart {
     pub(crate) fn stamp(&self) -> Stamp {
         let is_trial = self.trigger.is_manual() && self.is_interval();
         let until = if is_trial {
-            self.cover_window_end().min(self.due_at + MANUAL_RUN_COVERS)
+            self.cutoff_for_runs_that_count()
+                .min(self.due_at + MANUAL_RUN_COVERS)
         } else {
-            self.cover_window_end()
+            self.cutoff_for_runs_that_count()
         };
         Stamp {
             at: self.due_at,
@@ -457,14 +462,14 @@ impl ScheduledStart {
         let earliest = if stamp.line == self.line_checksum() {
             self.due_at.midpoint(self.previous)
         } else {
-            self.cover_window_start()
+            self.earliest_run_that_counts()
         };
         stamp.at > earliest && self.due_at < stamp.until
     }
 
     /// Returns whether a stamp is that of this invocation's due time.
     pub(in crate::schedule) fn matches_stamp(&self, stamp: Stamp) -> bool {
-        self.is_at_or_before_stamp(stamp) && stamp.at < self.cover_window_end()
+        self.is_at_or_before_stamp(stamp) && stamp.at < self.cutoff_for_runs_that_count()
     }
 
     /// Returns whether a run for `stamp` counts for this invocation. The run must be for the same
@@ -477,7 +482,7 @@ impl ScheduledStart {
 }
 
 /// Returns the due time of an invocation, between the previous and the next one.
-fn due_times<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
+fn previous_current_and_next_due<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
     match every {
         Every::Interval(interval) => [started - *interval, started, started + *interval],
         Every::Calendar(calendar) => {

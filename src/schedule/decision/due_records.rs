@@ -72,7 +72,10 @@ impl JobRecords {
 impl ScheduledJob {
     /// Returns the results of the runs for an invocation's due time, if no later due time has been
     /// tried.
-    pub(in crate::schedule) fn tried_due_for(&self, start: &ScheduledStart) -> Option<TriedDue> {
+    pub(in crate::schedule) fn tries_for_due_time(
+        &self,
+        start: &ScheduledStart,
+    ) -> Option<TriedDue> {
         let tried = self.records.last_tried_due()?;
         // An early run by a host with a fast clock does not count for a host whose clock is right.
         if tried.ran_ahead_of_time && start.admission.skew == 0 {

@@ -118,7 +118,7 @@ impl ScheduledJob {
     ) -> Option<HostTime> {
         let recorded = self
             .records
-            .last_successful_dues()
+            .due_times_of_last_success()
             .into_iter()
             .flatten()
             .filter(|at| *at < start.due_at)

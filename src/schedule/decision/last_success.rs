@@ -24,7 +24,7 @@ pub struct Schedule {
 impl Schedule {
     fn from_row(row: &ScheduleRow, now: Now) -> Self {
         let now = now.store_time();
-        let since = row.since().unwrap_or(now);
+        let since = row.last_success_or_creation().unwrap_or(now);
         Self {
             key: row.key().clone(),
             every: row.period(),

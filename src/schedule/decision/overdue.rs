@@ -133,9 +133,10 @@ impl ScheduledJob {
         // run for 02:00 ends at 01:56, `first_due` is 02:00, but the job is next due at 03:00.
         let tried = self.records.last_tried_due();
         // Once another run has ended, only the due time of the last success shows such an early finish.
-        let successes = self.records.last_successful_dues();
+        let successes = self.records.due_times_of_last_success();
         let was_last_success = successes.contains(&Some(start.due_at))
-            && first_due.since(self.done_or_created_at()) <= default_grace(start.spacing());
+            && first_due.since(self.done_or_created_at())
+                <= default_grace(start.distance_to_adjacent_due_time());
         let is_done = was_last_success
             || tried.is_some_and(|tried| tried.is_done && start.matches_stamp(tried.stamp));
 
@@ -173,7 +174,7 @@ impl ScheduledJob {
     }
 
     /// Returns the next due time in the future, whether or not the earlier ones had a success.
-    pub(crate) fn coming_due_time(&self) -> StoreTime {
+    pub(crate) fn next_future_due_time(&self) -> StoreTime {
         match self.last_open_due_time(self.now) {
             Some(last) => self.next_due(last),
             None => self.first_open_in_current_schedule(),
@@ -182,7 +183,7 @@ impl ScheduledJob {
 
     /// Returns whether a run that began by `moment` can count for `due`. The due times of an interval are
     /// estimates, so the run may be half an interval early.
-    pub(crate) fn may_have_begun(&self, due: StoreTime, moment: StoreTime) -> bool {
+    pub(crate) fn could_run_count_for_due_time(&self, due: StoreTime, moment: StoreTime) -> bool {
         match self.calendar {
             Some(_) => due <= moment,
             None => due <= moment + self.interval() / 2,

@@ -37,8 +37,8 @@ impl Preference {
 
         Some(Self {
             favourite: favourite.to_owned(),
-            steps: steps_behind(hosts_ahead),
-            last_step: steps_behind(names.len()),
+            steps: delay_step_count(hosts_ahead),
+            last_step: delay_step_count(names.len()),
         })
     }
 
@@ -54,7 +54,7 @@ impl Preference {
     }
 }
 
-fn steps_behind(hosts_ahead: usize) -> u32 {
+fn delay_step_count(hosts_ahead: usize) -> u32 {
     u32::try_from(hosts_ahead.min(STEPS_MAX)).unwrap_or_default()
 }
 
@@ -78,7 +78,7 @@ mod tests {
 
     fn seconds(mut start: ScheduledStart, list: &str, host: &str) -> f64 {
         start.policy.preference = Preference::for_host(list, host);
-        start.head_start_of_others().as_secs_f64()
+        start.delay_for_preferred_hosts().as_secs_f64()
     }
 
     #[test]
@@ -140,7 +140,7 @@ mod tests {
         for _ in 0..20 {
             step = step.rescheduled(
                 step.every.clone(),
-                step.started + step.head_start_of_others(),
+                step.started + step.delay_for_preferred_hosts(),
             );
         }
         assert_eq!(step.delay(), Duration::from_secs(30));

@@ -21,7 +21,7 @@ impl ScheduledJob {
         // A run records its beginning only after the grant, and not at all without `--every`.
         let has_command_of = |job: &JobIdentity| job.is_command_of(&row.claimant);
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
-        let may_be_job = row.grant.owner.predates_grace()
+        let may_be_job = row.grant.owner.predates_grace_option()
             || last_run.is_some_and(|run| run.token == row.grant.token || has_command_of(&run.job))
             || start.is_some_and(|start| has_command_of(&start.identity.job));
         row.kind == Kind::Run && !row.is_shared() && may_be_job
@@ -29,7 +29,7 @@ impl ScheduledJob {
 
     /// Returns whether a lease of the job, in whatever state, was granted for the due time of an
     /// invocation.
-    pub(in crate::schedule) fn is_lease_for(
+    pub(in crate::schedule) fn is_lease_for_due_time(
         &self,
         start: &ScheduledStart,
         row: &Holder,
@@ -39,7 +39,7 @@ impl ScheduledJob {
         let is_recent =
             start.is_interval() || row.held < waited + start.delay() + start.period() / 10;
         is_recent
-            && start.is_in_cover_window(row.held, waited)
+            && start.run_began_late_enough_to_count(row.held, waited)
             && self.is_lease_of_job(row, Some(start))
     }
 
@@ -68,14 +68,14 @@ impl ScheduledJob {
 impl ScheduledStart {
     /// Returns whether a lease is recent enough to belong to a run for this invocation's due time.
     /// The invocation then stands by, but cannot skip the job: the lease may be another command's.
-    pub(crate) fn may_be_served_by(&self, row: &Holder, waited: Duration) -> bool {
+    pub(crate) fn may_be_lease_for_due_time(&self, row: &Holder, waited: Duration) -> bool {
         row.state == State::Held
             && row.kind == Kind::Run
-            && self.is_in_cover_window(row.held, waited)
+            && self.run_began_late_enough_to_count(row.held, waited)
     }
 
-    fn is_in_cover_window(&self, held: Duration, waited: Duration) -> bool {
-        held < waited + self.started.since(self.cover_window_start())
+    fn run_began_late_enough_to_count(&self, held: Duration, waited: Duration) -> bool {
+        held < waited + self.started.since(self.earliest_run_that_counts())
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) fn is_key_taken(holders: &[Holder]) -> bool {
 
 /// Returns whether a block or a live lease keeps the job from starting. An expired lease does not,
 /// because the next invocation takes it over.
-pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
+pub(in crate::schedule) fn is_blocked_or_leased(holders: &[Holder]) -> bool {
     holders
         .iter()
         .any(|row| row.state.is_live() || row.state == State::Blocked)

@@ -92,7 +92,7 @@ impl ScheduledJob {
 
         let record = self.records.due_record(start);
         let has_failed = self
-            .tried_due_for(start)
+            .tries_for_due_time(start)
             .is_some_and(|tried| tried.failures > 0);
         let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
         let was_early = self.records.was_begun_ahead_of_time(start.due_at);

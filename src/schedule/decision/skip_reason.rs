@@ -153,7 +153,8 @@ impl ScheduledJob {
     }
 
     pub(super) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
-        self.tried_due_for(start).is_some_and(|tried| tried.is_done)
+        self.tries_for_due_time(start)
+            .is_some_and(|tried| tried.is_done)
             || self
                 .records
                 .due_record(start)
@@ -182,7 +183,7 @@ impl ScheduledJob {
             }
             // If the run has recorded its end, its due time is known, and the row's age is only a guess.
             Every::Calendar(_) => {
-                let earliest = start.cover_window_start().taken_as_store_time();
+                let earliest = start.earliest_run_that_counts().taken_as_store_time();
                 row.grant.token != self.records.last_ended_token()
                     && row.grant_time() > Some(earliest)
             }
@@ -199,7 +200,7 @@ impl ScheduledJob {
         }
         let tries = start.policy.tries?;
 
-        let failures = match self.tried_due_for(start) {
+        let failures = match self.tries_for_due_time(start) {
             Some(tried) if !tried.is_done => tried.failures,
             _ => 0,
         };
@@ -232,7 +233,7 @@ impl ScheduledJob {
         waited: Duration,
     ) -> Option<SkipReason> {
         let run = renewing_run(rows).filter(|run| self.is_lease_of_job(run, Some(start)))?;
-        if self.is_lease_for(start, run, waited) {
+        if self.is_lease_for_due_time(start, run, waited) {
             Some(SkipReason::Running)
         } else if self.takes_usual_time(run) {
             Some(SkipReason::Overrun)

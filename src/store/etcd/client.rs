@@ -61,7 +61,7 @@ impl Gateway {
     /// Sends a request, and returns the answer.
     pub(super) fn ask(&mut self, path: &str, request: &Value) -> Result<Body> {
         self.try_ask(path, request)?
-            .map_err(|refusal| error::from_refusal(&self.dialer.server, &refusal))
+            .map_err(|refusal| error::refusal_error(&self.dialer.server, &refusal))
     }
 
     /// Sends a request, and returns the answer or the server's refusal.
@@ -86,7 +86,7 @@ impl Gateway {
                 self.login.take();
                 return self.try_ask(path, request);
             }
-            Err(refusal) if refusal.is_specific_to_member() => self.dialer.leave_host(),
+            Err(refusal) if refusal.is_specific_to_member() => self.dialer.move_to_next_host(),
             _ if open.stays => self.open = Some(open),
             _ => drop(open),
         }
@@ -127,8 +127,8 @@ impl Gateway {
         match self.dialer.sleep(&mut watch, sleep)? {
             Some(Wakeup::TimedOut) if watch.response.is_some() => self.watch = Some(watch),
             Some(Wakeup::EndedByServer) => {
-                self.dialer.leave_host();
-                return Err(error::watch_ended(&self.dialer.server));
+                self.dialer.move_to_next_host();
+                return Err(error::watch_ended_error(&self.dialer.server));
             }
             _ => {}
         }
@@ -250,14 +250,14 @@ fn log_in(
 
     let broken = |error| error::login_failure(dial.server, &error);
     // The caller's request has not been sent yet, so report that it was not executed.
-    let refused = |refusal| match error::from_refusal(dial.server, &refusal) {
+    let refused = |refusal| match error::refusal_error(dial.server, &refusal) {
         StoreError::Unavailable(text) => StoreError::Unreachable(text),
         error => error,
     };
 
     let mut login = None;
     let mut reuses_token = false;
-    if let Some((name, password)) = dial.server.login() {
+    if let Some((name, password)) = dial.server.user_and_password() {
         last.borrow_mut()
             .take_if(|last| last.password.reveal() != password);
         login = last.borrow().clone();
@@ -265,7 +265,7 @@ fn log_in(
         if !reuses_token {
             let request = json!({"name": name, "password": password});
             let token = match open.ask("auth/authenticate", &request).map_err(broken)? {
-                Err(refusal) if refusal.is_without_accounts() => None,
+                Err(refusal) if refusal.is_auth_disabled() => None,
                 answer => answer.map_err(refused)?.and_then(|body| body.token),
             };
             login = token.map(|token| Login {

@@ -53,9 +53,9 @@ mod tests {
         let endpoint = crate::store::endpoint("etcd://me:pw@a,b:7", None).expect("a URL");
         assert_eq!(endpoint.hosts().len(), 2);
         assert!(!format!("{all:?} {endpoint:?}").contains("pw"));
-        assert_eq!(all.login(), Some(("me", "pw")));
+        assert_eq!(all.user_and_password(), Some(("me", "pw")));
         let plain = server("//localhost").expect("a URL");
-        assert!(plain.login().is_none() && !plain.tls.is_required());
+        assert!(plain.user_and_password().is_none() && !plain.tls.is_required());
         for wrong in ["//h/x", "//h?x=1", "//h?settle=1s", "//"] {
             assert!(server(wrong).is_err(), "{wrong}");
         }

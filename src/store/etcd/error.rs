@@ -82,7 +82,7 @@ impl GatewayError {
     }
 
     /// Returns whether the server has no accounts at all.
-    pub(super) fn is_without_accounts(&self) -> bool {
+    pub(super) fn is_auth_disabled(&self) -> bool {
         self.code == NOT_READY && self.message_contains("authentication is not enabled")
     }
 }
@@ -112,14 +112,14 @@ pub(super) fn not_etcd_message(server: &Server) -> String {
 }
 
 /// Returns the error for a watch that the server has ended.
-pub(super) fn watch_ended(server: &Server) -> StoreError {
+pub(super) fn watch_ended_error(server: &Server) -> StoreError {
     Unavailable(format!(
         "{server} has stopped reporting changes to the key: {HEALTH_ADVICE}"
     ))
 }
 
 /// Returns the error for a refusal.
-pub(super) fn from_refusal(server: &Server, refusal: &GatewayError) -> StoreError {
+pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreError {
     let says = |part| refusal.message_contains(part);
     let denied = |what: &str| Denied(format!("{server} {what}"));
     let transient = |what: &str| Transient(format!("{server} {what}"));

@@ -62,7 +62,7 @@ pub(super) fn parse_snapshots(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
     let mut timers = BTreeMap::new();
     for pair in pairs {
         // Another program may use the same prefix.
-        let Some((key, part)) = split(&pair.key) else {
+        let Some((key, part)) = split_key_and_cell(&pair.key) else {
             continue;
         };
 
@@ -92,7 +92,7 @@ pub(super) fn parse_snapshots(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
 }
 
 /// Splits `dblock/nightly\0slot:0` into `nightly` and `slot:0`.
-fn split(etcd_key: &[u8]) -> Option<(&str, &str)> {
+fn split_key_and_cell(etcd_key: &[u8]) -> Option<(&str, &str)> {
     str::from_utf8(etcd_key)
         .ok()?
         .strip_prefix(PREFIX)?

@@ -175,7 +175,7 @@ fn logins_after_a_hang(members: usize) -> usize {
     etcd.is_first_hung.store(true, SeqCst);
     read(&mut gateway, true).ok();
     // Behind one name for all members, the same address would come first again.
-    gateway.dialer.begin_with(0);
+    gateway.dialer.set_first_host(0);
     read(&mut gateway, true).ok();
     etcd.is_first_hung.store(false, SeqCst);
     read_until_answered(&mut gateway);

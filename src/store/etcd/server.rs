@@ -96,7 +96,7 @@ impl EtcdBackend {
                 self.commit(snapshot, changes, false)
             }
             answer => {
-                answer.map_err(|refusal| error::from_refusal(&self.0.dialer.server, &refusal))
+                answer.map_err(|refusal| error::refusal_error(&self.0.dialer.server, &refusal))
             }
         }
     }
@@ -126,7 +126,7 @@ impl KvBackend for EtcdBackend {
 
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
         // A new lease costs the server more than a read, so none is requested needlessly.
-        let needed = if changes.iter().any(CellChange::grants) {
+        let needed = if changes.iter().any(CellChange::grants_lease) {
             Freshness::Current
         } else {
             Freshness::Remembered

@@ -76,13 +76,13 @@ pub(super) fn build_txn(
         }
     }
 
-    let reads = read_requests(snapshot);
+    let reads = reread_requests(snapshot);
     success.extend(reads.clone());
     json!({"compare": compare, "success": success, "failure": reads})
 }
 
 /// Returns the requests that read the cells of a snapshot again.
-fn read_requests(snapshot: &Snapshot) -> Vec<Value> {
+fn reread_requests(snapshot: &Snapshot) -> Vec<Value> {
     if snapshot.only_slots.is_empty() {
         return vec![json!({"request_range": keys::key_range(&snapshot.key)})];
     }

@@ -12,7 +12,7 @@ use crate::store::kv::Snapshot;
 
 /// Returns the key or the range whose events concern a waiter.
 pub(super) fn watched_keys(snapshot: &Snapshot, waiter: &Owner) -> Value {
-    match snapshot.ahead_of(waiter) {
+    match snapshot.waiter_cell_ahead_of(waiter) {
         Some(ahead) => json!({"key": encode_base64(keys::cell_key(&snapshot.key, &ahead.name))}),
         None => keys::slots_range(&snapshot.key),
     }
@@ -35,14 +35,14 @@ pub(super) fn should_wake(line: &[u8]) -> Option<bool> {
     }
 
     let events = &watched.events;
-    let only_renews = revisions(events, "\0slot:")
-        .all(|slot| revisions(events, "\0live:").any(|live| live == slot));
+    let only_renews = revisions_of_matching_keys(events, "\0slot:")
+        .all(|slot| revisions_of_matching_keys(events, "\0live:").any(|live| live == slot));
     let deletes = events.iter().any(|event| event.r#type == "DELETE");
     Some(watched.canceled || !only_renews || deletes)
 }
 
 /// Returns the revisions of the events whose key contains `part`.
-fn revisions(events: &[KeyEvent], part: &str) -> impl Iterator<Item = u64> {
+fn revisions_of_matching_keys(events: &[KeyEvent], part: &str) -> impl Iterator<Item = u64> {
     events
         .iter()
         .filter(move |event| String::from_utf8_lossy(&event.kv.key).contains(part))

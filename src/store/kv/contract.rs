@@ -174,7 +174,7 @@ impl Snapshot {
     }
 
     /// Returns the cell of the waiter directly ahead of this one.
-    pub(crate) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
+    pub(crate) fn waiter_cell_ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
         let own = self.cell(&CellName::Waiter(waiter.clone()))?;
         self.cells
             .iter()
@@ -201,7 +201,7 @@ pub(crate) struct CellChange {
 }
 
 impl CellChange {
-    pub(crate) fn grants(&self) -> bool {
+    pub(crate) fn grants_lease(&self) -> bool {
         matches!(self.to, Mutation::Granted(_))
     }
 

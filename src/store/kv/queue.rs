@@ -51,7 +51,7 @@ impl<C: KvBackend> QueueStore for KvStore<C> {
             }
         }
         if !plan.sleep.is_zero() {
-            self.demote_cache(Freshness::Guess);
+            self.limit_cache_freshness(Freshness::Guess);
             self.cells.sleep(&last_seen, &waiter.id, plan.sleep)?;
         }
 
@@ -77,7 +77,7 @@ fn queue_view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
 
     // A closed server would refuse the first waiter, and the others would take that one for dead.
     let mut rows = snapshot.holders();
-    if !snapshot.closed.is_zero() && count_obstacles(&rows) == 0 {
+    if !snapshot.closed.is_zero() && count_excluding_holders(&rows) == 0 {
         rows.extend(settling_holder(snapshot));
     }
 
@@ -121,7 +121,9 @@ impl<C: KvBackend> QueueStore for Quorum<C> {
 
         // A release may have reached that server before the majority, and will not wake the waiter
         // a second time.
-        if view.ahead.is_empty() && count_obstacles(&view.rows) < count_obstacles(&rows) {
+        if view.ahead.is_empty()
+            && count_excluding_holders(&view.rows) < count_excluding_holders(&rows)
+        {
             view.wake = Wake::Polls(POLL_FOR_MAJORITY);
         }
         Ok(QueueView { rows, ..view })
@@ -130,7 +132,7 @@ impl<C: KvBackend> QueueStore for Quorum<C> {
     fn disconnect(&mut self) {}
 }
 
-fn count_obstacles(rows: &[Holder]) -> usize {
+fn count_excluding_holders(rows: &[Holder]) -> usize {
     rows.iter()
         .filter(|row| row.excludes(&Terms::default()))
         .count()

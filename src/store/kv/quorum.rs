@@ -139,7 +139,7 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Returns how many answers have to agree for a majority, if the silent servers are assumed to agree
     /// too. With five servers and four answers, that is two.
-    fn agreement_needed<T>(&self, answers: &[T]) -> usize {
+    fn agreeing_answers_needed<T>(&self, answers: &[T]) -> usize {
         self.majority_size() - (self.servers.len() - answers.len())
     }
 
@@ -191,7 +191,7 @@ impl<C: KvBackend> Quorum<C> {
         let read = self.call_some(servers, |server| server.holders(Some(key)));
         let (lagging, sources) = self.lagging_servers(key, &answering_servers(&read));
         // After a failure, the next use of the key tries again.
-        self.call_some(&lagging, |server| server.catch_up(key, &sources));
+        self.call_some(&lagging, |server| server.copy_newer_records(key, &sources));
     }
 
     /// Returns the `servers` whose records of a key are outdated, and the snapshots to copy from.
@@ -209,7 +209,7 @@ impl<C: KvBackend> Quorum<C> {
         for record in RecordKind::ALL {
             let newest = snapshots
                 .iter()
-                .max_by_key(|snapshot| record.source_rank(snapshot));
+                .max_by_key(|snapshot| record.rank_as_copy_source(snapshot));
             if let Some(newest) = newest {
                 sources.push((record, newest.clone()));
             }
@@ -260,12 +260,12 @@ impl<C: KvBackend> Quorum<C> {
         if let Some(grant) = self.agree_on_token(&answers) {
             return self
                 .check_rivals(request, grant, answers)
-                .map_err(unknown_outcome);
+                .map_err(as_unknown_outcome);
         }
 
         let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));
-        let answers = self.require_majority(answers).map_err(unknown_outcome)?;
-        forgotten.map_err(unknown_outcome)?;
+        let answers = self.require_majority(answers).map_err(as_unknown_outcome)?;
+        forgotten.map_err(as_unknown_outcome)?;
 
         let mut holders = Vec::new();
         for answer in answers {
@@ -359,7 +359,7 @@ fn grant_in(answer: &Result<Acquired>) -> Option<&Grant> {
 }
 
 /// Converts an error that occurs when some servers may already have granted the lease.
-fn unknown_outcome(error: StoreError) -> StoreError {
+fn as_unknown_outcome(error: StoreError) -> StoreError {
     Unavailable(error.to_string())
 }
 
@@ -435,7 +435,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             let rows_by_server = self.require_majority(answers)?;
             let rows = majority_rows(
                 rows_by_server.concat(),
-                self.agreement_needed(&rows_by_server),
+                self.agreeing_answers_needed(&rows_by_server),
             );
             if request.is_refused_by(&rows) {
                 return Ok(Acquired::Busy(rows));
@@ -492,7 +492,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
         }
 
         // The servers that did not answer may still have the lease.
-        if extended < self.agreement_needed(&self.require_majority(renewed)?) {
+        if extended < self.agreeing_answers_needed(&self.require_majority(renewed)?) {
             return Ok(Renewed::Lost(majority_rows(others, 1)));
         }
         let text = "too few servers have extended the lease: see 'dblock doctor'";
@@ -511,12 +511,12 @@ impl<C: KvBackend> Locks for Quorum<C> {
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
         let revoked = self.ask_majority(|server| server.revoke(grant, revocation))?;
-        Ok(revoked.iter().filter(|held| **held).count() >= self.agreement_needed(&revoked))
+        Ok(revoked.iter().filter(|held| **held).count() >= self.agreeing_answers_needed(&revoked))
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         let overtaken = self.queue.forget(owners);
-        self.ask_majority(|server| server.forget_owners_and_dead(key, owners, &overtaken))
+        self.ask_majority(|server| server.forget_owners_and_dead_waiters(key, owners, &overtaken))
             .map(drop)
     }
 
@@ -524,7 +524,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
         let answers = self.ask_majority(|server| server.holders(key))?;
         Ok(majority_rows(
             answers.concat(),
-            self.agreement_needed(&answers),
+            self.agreeing_answers_needed(&answers),
         ))
     }
 
@@ -535,7 +535,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             .ok()?;
         Some(majority_rows(
             answers.concat(),
-            self.agreement_needed(&answers),
+            self.agreeing_answers_needed(&answers),
         ))
     }
 

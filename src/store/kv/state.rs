@@ -28,7 +28,7 @@ impl RecordKind {
 
     /// Returns a number that is higher for a newer record, or `None` if the server has no record. A
     /// server that has lost its data may have a lower `--order` number, or a schedule without runs.
-    fn progress(self, snapshot: &Snapshot) -> Option<u64> {
+    fn recency(self, snapshot: &Snapshot) -> Option<u64> {
         if let Self::Schedule = self {
             return Some(job_records(snapshot)?.last_ended_token().0);
         }
@@ -54,7 +54,7 @@ impl RecordKind {
             return None;
         };
 
-        let token = self.progress(snapshot)?;
+        let token = self.recency(snapshot)?;
         let row = snapshot
             .rows()
             .into_values()
@@ -63,9 +63,9 @@ impl RecordKind {
     }
 
     /// Returns a value that is highest for the server to copy from.
-    pub(super) fn source_rank(self, snapshot: &Snapshot) -> impl Ord + use<> {
+    pub(super) fn rank_as_copy_source(self, snapshot: &Snapshot) -> impl Ord + use<> {
         (
-            self.progress(snapshot),
+            self.recency(snapshot),
             self.success_slot(snapshot).is_some(),
         )
     }
@@ -77,7 +77,7 @@ impl RecordKind {
         {
             return source.supersedes(&target);
         }
-        self.progress(source) > self.progress(target)
+        self.recency(source) > self.recency(target)
     }
 
     /// Returns the changes that give a server the state of `source`, if that is later than its own.

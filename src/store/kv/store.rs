@@ -63,11 +63,11 @@ impl<C: KvBackend> KvStore<C> {
         // This operation may need the cells that the last one has left out.
         self.last
             .take_if(|(snapshot, _)| !snapshot.only_slots.is_empty());
-        self.demote_cache(Freshness::Remembered);
+        self.limit_cache_freshness(Freshness::Remembered);
         self
     }
 
-    pub(super) fn demote_cache(&mut self, basis: Freshness) {
+    pub(super) fn limit_cache_freshness(&mut self, basis: Freshness) {
         if let Some((snapshot, _)) = &mut self.last {
             snapshot.basis = snapshot.basis.min(basis);
         }
@@ -93,7 +93,7 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Reads the cells in some slots of a key, or all cells if `slots` is empty.
     fn read_slots(&mut self, key: &Key, slots: &[u16]) -> Result<Snapshot> {
-        self.demote_cache(Freshness::Guess);
+        self.limit_cache_freshness(Freshness::Guess);
         let wanted = Snapshot {
             only_slots: slots.to_vec(),
             ..Snapshot::unused(key)
@@ -226,7 +226,11 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Copies a key's records from other servers, where they are newer than this server's.
-    pub(super) fn catch_up(&mut self, key: &Key, sources: &[(RecordKind, Snapshot)]) -> Result<()> {
+    pub(super) fn copy_newer_records(
+        &mut self,
+        key: &Key,
+        sources: &[(RecordKind, Snapshot)],
+    ) -> Result<()> {
         self.begin_operation().decide_and_apply(key, |snapshot| {
             let changes = sources
                 .iter()
@@ -257,7 +261,7 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Removes the rows and waiters of `owners`, and the `overtaken` waiters that are still silent.
-    pub(super) fn forget_owners_and_dead(
+    pub(super) fn forget_owners_and_dead_waiters(
         &mut self,
         key: &Key,
         owners: &[Owner],
@@ -450,7 +454,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         let overtaken = self.queue.forget(owners);
-        self.forget_owners_and_dead(key, owners, &overtaken)
+        self.forget_owners_and_dead_waiters(key, owners, &overtaken)
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
@@ -606,7 +610,7 @@ impl<C: KvBackend> Admin for KvStore<C> {
             }
 
             self.last = Some((snapshot.clone(), clock::now()));
-            self.demote_cache(Freshness::Guess);
+            self.limit_cache_freshness(Freshness::Guess);
             let (removed, _) =
                 self.decide_and_apply(&snapshot.key, |latest| plan_sweep(latest, &stale_waiters))?;
 
@@ -659,7 +663,7 @@ impl<C: KvBackend> Link for KvStore<C> {
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.cells.dialer_mut()?.take_connected()
+        self.cells.dialer_mut()?.take_connection_report()
     }
 
     fn needs_disconnect(&self) -> bool {

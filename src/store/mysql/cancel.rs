@@ -30,7 +30,11 @@ impl PacketInFlight {
     /// Returns whether a statement that sleeps may be sent. To avoid a race, the statement is
     /// announced first: either this call sees the cancellation, or the canceller sees the
     /// statement.
-    pub(super) fn may_sleep(&self, open: &Connection, statement: &str) -> bool {
+    pub(super) fn announce_sleep_unless_cancelled(
+        &self,
+        open: &Connection,
+        statement: &str,
+    ) -> bool {
         let packet = self.announce(open, statement);
         let is_cancelled = self.is_cancelled.load(SeqCst);
         if is_cancelled {
@@ -152,9 +156,9 @@ impl ClientCanceller {
             let current_statement = row.at(7);
             query = if packet.matches_statement(current_statement) {
                 has_killed = true;
-                session::kill(packet.number)
+                session::kill_sql(packet.number)
             } else {
-                session::show_sessions_again()
+                session::delayed_processlist_sql()
             };
         }
         Some(())

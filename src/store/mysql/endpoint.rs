@@ -29,7 +29,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
             };
             schema::script(database, server.user.as_deref(), client_host)
         },
-        fence: locks::fence,
+        fence: locks::fence_sql,
     };
 
     let all = database.server.clone();

@@ -48,7 +48,7 @@ pub(super) enum Recovery {
     NextHostIfAny,
 }
 
-pub(super) fn recovery(error: &Error) -> Recovery {
+pub(super) fn recovery_for(error: &Error) -> Recovery {
     match as_server_error(error).map(|sent| codes::look_up(sent.code, &sent.message).0) {
         Some(ErrorClass::Again | ErrorClass::Denied | ErrorClass::Schema) => {
             Recovery::SameConnection

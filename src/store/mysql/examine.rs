@@ -34,14 +34,14 @@ const FOREIGN_KEYS: &str = "information_schema.referential_constraints \
 /// See [`Store::examine`](crate::store::Store::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let facts = collect_facts(client)?;
-    let mut findings = doctor::judge(&facts);
+    let mut findings = doctor::findings_from_facts(&facts);
     // An account that may not use a table cannot see its definition.
-    if facts.has_lost_its_cluster() || !facts.can_lock() {
+    if facts.has_lost_its_cluster() || !facts.can_use_required_tables() {
         return Ok(findings);
     }
 
     let found = schema::inspect_tables(client)
-        .and_then(|_| schema::check_tokens(client))
+        .and_then(|_| schema::check_tokens_not_exhausted(client))
         .and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
     findings.push(sql::schema_finding(found)?);
@@ -53,19 +53,21 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
 
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
 pub(super) fn read_values(client: &mut ReconnectingClient) -> Result<GlobalValues> {
-    let variables = show_global("VARIABLES", &[VARIABLES, READ_ONLY]);
-    let counters = show_global("STATUS", &[COUNTERS]);
-    Ok(read_global(&client.exchange_all(&[variables, counters])?))
+    let variables = show_global_sql("VARIABLES", &[VARIABLES, READ_ONLY]);
+    let counters = show_global_sql("STATUS", &[COUNTERS]);
+    Ok(parse_global_values(
+        &client.exchange_all(&[variables, counters])?,
+    ))
 }
 
 /// Selects global variables or status counters. Each item may hold several space-separated names.
-pub(super) fn show_global(kind: &str, names: &[&str]) -> String {
+pub(super) fn show_global_sql(kind: &str, names: &[&str]) -> String {
     let names = names.join(" ").replace(' ', "','");
     format!("SHOW GLOBAL {kind} WHERE Variable_name IN ('{names}')")
 }
 
-/// Reads the answers to [`show_global`].
-pub(super) fn read_global(answers: &[StatementResult]) -> GlobalValues {
+/// Reads the answers to [`show_global_sql`].
+pub(super) fn parse_global_values(answers: &[StatementResult]) -> GlobalValues {
     let mut values = GlobalValues::new();
     for row in answers.iter().flat_map(|answer| &answer.rows) {
         if let (Some(name), Some(value)) = (row.at(0), row.at(1)) {
@@ -95,10 +97,10 @@ fn collect_facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
     // An account without PROCESS sees no replicas.
     for sessions in [SESSIONS, SESSIONS_OF_MYSQL] {
         let replicas = format!("{sessions} AS sessions WHERE command LIKE 'Binlog Dump%'");
-        facts.replicas = facts.replicas.max(count_visible(client, &replicas)?);
+        facts.replicas = facts.replicas.max(count_rows_or_zero(client, &replicas)?);
     }
-    facts.triggers = count_visible(client, TRIGGERS)?;
-    facts.foreign_keys = count_visible(client, FOREIGN_KEYS)?;
+    facts.triggers = count_rows_or_zero(client, TRIGGERS)?;
+    facts.foreign_keys = count_rows_or_zero(client, FOREIGN_KEYS)?;
 
     if has_groups && let Some(answer) = client.ask_if_possible(MEMBER)? {
         facts.member = answer.cell(0).map(|state| Member {
@@ -120,7 +122,7 @@ fn identify_session(client: &mut ReconnectingClient) -> Result<[Option<String>; 
 }
 
 /// Counts rows. Returns 0 if that is not possible, for example without the privilege.
-fn count_visible(client: &mut ReconnectingClient, rows: &str) -> Result<u64> {
+fn count_rows_or_zero(client: &mut ReconnectingClient, rows: &str) -> Result<u64> {
     let answer = client.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"))?;
     Ok(answer.and_then(|answer| answer.cell(0)).unwrap_or(0))
 }
@@ -157,7 +159,7 @@ fn global_privileges(client: &mut ReconnectingClient) -> Result<Vec<String>> {
 /// Finds the tables that the account may not use as required.
 fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Result<()> {
     let login = client.ask("SELECT DATABASE(), CURRENT_USER()")?;
-    for (table, statement) in privilege_checks(facts.is_mariadb()) {
+    for (table, statement) in privilege_probe_statements(facts.is_mariadb()) {
         let (why, grant) = match client.ask(statement) {
             Ok(_) => continue,
             Err(StoreError::Denied(text)) => match grant_statement(table, &login) {
@@ -199,7 +201,7 @@ fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts
 /// Returns statements that fail unless the account has a privilege on a table. EXPLAIN changes
 /// nothing, but waits for a locked table. Only MariaDB can be told not to, so MySQL is not asked
 /// about the lock table.
-fn privilege_checks(is_mariadb: bool) -> Vec<(&'static str, String)> {
+fn privilege_probe_statements(is_mariadb: bool) -> Vec<(&'static str, String)> {
     let tables = [LOCKS, "dblock_waiter", HISTORY, "dblock_skip"];
     let (tables, at_once) = if is_mariadb {
         (&tables[..], "SET STATEMENT lock_wait_timeout=0 FOR ")

@@ -67,23 +67,26 @@ impl ServerFacts {
     }
 
     pub(super) fn is_mariadb(&self) -> bool {
-        let says = |name| self.get(name).is_some_and(|text| text.contains("MariaDB"));
+        let says = |name| {
+            self.global_value(name)
+                .is_some_and(|text| text.contains("MariaDB"))
+        };
         says("version") || says("version_comment")
     }
 
     /// Returns whether the account can use the [`REQUIRED_TABLES`] tables, as far as is known.
-    pub(super) fn can_lock(&self) -> bool {
+    pub(super) fn can_use_required_tables(&self) -> bool {
         self.unusable
             .iter()
             .all(|unusable| !REQUIRED_TABLES.contains(&unusable.table))
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(super) fn global_value(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str)
     }
 
     pub(super) fn number(&self, name: &str) -> Option<u64> {
-        self.get(name)?.parse().ok()
+        self.global_value(name)?.parse().ok()
     }
 
     pub(super) fn is_on(&self, name: &str) -> bool {
@@ -91,7 +94,7 @@ impl ServerFacts {
     }
 
     pub(super) fn is_older_than(&self, release: [u32; 2]) -> bool {
-        let version = self.get("version").unwrap_or_default();
+        let version = self.global_value("version").unwrap_or_default();
         version
             .split(|c: char| !c.is_ascii_digit())
             .map(|number| number.parse().unwrap_or(0))

@@ -46,22 +46,22 @@ impl GroupMembership {
     /// Returns the expression for `sql_mode`, and further settings. The expression yields `mode`,
     /// or fails to abort the packet. A separate query would cost servers without a group a round
     /// trip.
-    pub(super) fn settings(self, need: GroupNeed, mode: String) -> (String, String) {
+    pub(super) fn sql_mode_and_settings(self, need: GroupNeed, mode: String) -> (String, String) {
         (
-            self.checked_mode(need, mode),
+            self.sql_mode_with_group_check(need, mode),
             self.consistency_setting(need),
         )
     }
 
-    fn checked_mode(self, need: GroupNeed, mode: String) -> String {
+    fn sql_mode_with_group_check(self, need: GroupNeed, mode: String) -> String {
         match (self, need) {
             (Self::Unsupported, _) | (_, GroupNeed::Nothing) => mode,
             // A read-only server refuses the write itself, and callers know that error.
             (Self::Unlikely, GroupNeed::Online) => {
                 let is_writable_member = format!("NOT @@global.super_read_only AND {IS_MEMBER}");
-                mode_unless(&mode, &is_writable_member)
+                sql_mode_failing_if(&mode, &is_writable_member)
             }
-            (Self::Unlikely, GroupNeed::Latest) => mode_unless(&mode, IS_MEMBER),
+            (Self::Unlikely, GroupNeed::Latest) => sql_mode_failing_if(&mode, IS_MEMBER),
             (Self::Member, GroupNeed::Online | GroupNeed::Latest) => {
                 format!("IF({ONLINE_CHECK} IS NULL,'{HAS_GROUP}',{mode})")
             }
@@ -82,6 +82,6 @@ impl GroupMembership {
 
 /// Yields `mode`, or the invalid mode [`HAS_GROUP`] if `condition` holds.
 /// MariaDB skips the comment.
-fn mode_unless(mode: &str, condition: &str) -> String {
+fn sql_mode_failing_if(mode: &str, condition: &str) -> String {
     format!("IF(0 /*!80016 OR {condition} */,'{HAS_GROUP}',{mode})")
 }

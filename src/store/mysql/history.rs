@@ -7,7 +7,7 @@ use crate::store::sql::{Assignment, join};
 
 /// Records the end of a lease. The holder's report replaces those of others, but not
 /// vice versa.
-pub(super) fn insert_entry(
+pub(super) fn insert_entry_sql(
     entry: &Entry,
     context: Option<&[Assignment]>,
     missing: &MissingColumns,
@@ -23,11 +23,11 @@ pub(super) fn insert_entry(
         let replacements = row.iter().map(|(name, _)| format!("{name}=VALUES({name})"));
         join(replacements, ",")
     };
-    SQL.upsert(HISTORY, "token,owner_id", &row, &changes)
+    SQL.upsert_sql(HISTORY, "token,owner_id", &row, &changes)
 }
 
 /// Selects keys. With GROUP BY, the server jumps from one to the next in the index.
-pub(super) fn select_keys(after: Option<&Key>, limit: u32) -> String {
+pub(super) fn select_keys_sql(after: Option<&Key>, limit: u32) -> String {
     let after = SQL.text_literal(after.map_or("", Key::as_str));
     format!(
         "SELECT lock_key FROM dblock_history WHERE lock_key>{after} \

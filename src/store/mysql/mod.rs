@@ -58,4 +58,4 @@ mod sql;
 mod store;
 
 pub(super) use endpoint::DRIVER;
-pub(super) use locks::fence;
+pub(super) use locks::fence_sql;

@@ -56,7 +56,7 @@ impl PrimarySearch {
         self.replicas.insert(dialer.host_index());
         self.failures
             .retain(|host, _| !self.replicas.contains(host));
-        dialer.leave_read_only();
+        dialer.leave_read_only_host();
 
         let hosts_tried = self.replicas.len() + self.failures.len();
         if hosts_tried < dialer.server.address.host_count() {

@@ -181,12 +181,12 @@ impl PacketStream {
     }
 
     /// Returns whether nobody else can read what is sent.
-    fn is_private(&self, peer: &Peer) -> bool {
+    fn is_confidential(&self, peer: &Peer) -> bool {
         self.is_encrypted() || matches!(peer, Peer::Socket(_))
     }
 
     /// Returns whether the connection is a Unix socket, or uses TLS with a verified server.
-    fn is_authentic(&self, dial: &Dial<'_>) -> bool {
+    fn is_server_verified(&self, dial: &Dial<'_>) -> bool {
         let is_verified = dial.server.tls.verifies() && self.unverified_certificate().is_none();
         (self.is_encrypted() && is_verified) || matches!(dial.peer, Peer::Socket(_))
     }
@@ -199,7 +199,7 @@ impl PacketStream {
         key: &ServerKey,
         peer: &Peer,
     ) -> Result<Vec<u8>> {
-        if self.is_private(peer) {
+        if self.is_confidential(peer) {
             return Ok([password.as_bytes(), &[0]].concat());
         }
 
@@ -323,8 +323,9 @@ impl Connection {
     ) -> Result<Self> {
         let key = &database.public_key;
         let peer = &dial.peer;
-        let can_protect =
-            packets.is_private(peer) || key.may_request(peer) || matches!(key, ServerKey::Known(_));
+        let can_protect = packets.is_confidential(peer)
+            || key.may_request(peer)
+            || matches!(key, ServerKey::Known(_));
         let mut relies_on_cache = false;
 
         let password = dial.server.password();
@@ -354,7 +355,7 @@ impl Connection {
                     match method.plugin {
                         // With PARSEC, the server has to send its parameters first.
                         AuthPlugin::MariadbParsec { .. } => Vec::new(),
-                        AuthPlugin::MysqlClearPassword if packets.is_authentic(dial) => {
+                        AuthPlugin::MysqlClearPassword if packets.is_server_verified(dial) => {
                             [password.unwrap_or_default().as_bytes(), &[0]].concat()
                         }
                         AuthPlugin::MysqlClearPassword => {

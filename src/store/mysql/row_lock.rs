@@ -13,7 +13,7 @@ use std::time::Duration;
 use super::connect;
 use super::database::Database;
 use super::error;
-use super::examine::{read_global, show_global};
+use super::examine::{parse_global_values, show_global_sql};
 use super::facts::{GlobalValues, is_galera, is_on};
 use super::primary::PrimarySearch;
 use super::protocol::Connection;
@@ -76,7 +76,7 @@ impl RowLock {
         let mut search = PrimarySearch::default();
         let mut connection = loop {
             let mut connection = connect::connect(&self.database, &mut dialer)?;
-            match prepare(&mut connection, ttl).map_err(failed)? {
+            match set_up_and_judge_session(&mut connection, ttl).map_err(failed)? {
                 Fitness::Fit => break connection,
                 Fitness::LeaseOnly => return Ok(true),
                 Fitness::ReadOnly => search
@@ -116,7 +116,7 @@ impl RowLock {
             && *held_name == name
         {
             connection.call = limit;
-            if matches!(prepare(connection, ttl), Ok(Fitness::Fit)) {
+            if matches!(set_up_and_judge_session(connection, ttl), Ok(Fitness::Fit)) {
                 return;
             }
         }
@@ -151,12 +151,12 @@ impl RowLock {
     }
 
     /// Returns whether a host of version 0.1 holds the slot, which it does by locking a row.
-    pub(super) fn is_held_by_old_host(&mut self, key: &Key, slot: u16) -> bool {
+    pub(super) fn is_held_by_legacy_version(&mut self, key: &Key, slot: u16) -> bool {
         let Some((connection, _)) = &mut self.held else {
             return false;
         };
 
-        let which = SQL.matches_slot(key, slot);
+        let which = SQL.matches_slot_sql(key, slot);
         let probe = format!(
             "{ROLLBACK};\nSELECT slot FROM dblock_row_lock WHERE {which} FOR UPDATE NOWAIT;\n{ROLLBACK}"
         );
@@ -177,14 +177,14 @@ impl RowLock {
 
 /// Sets up a session, and judges its server. The server ends a session that is silent for
 /// `ttl`, so that the slot of a host without power is free when its lease is.
-fn prepare(connection: &mut Connection, ttl: Ttl) -> mysql::Result<Fitness> {
+fn set_up_and_judge_session(connection: &mut Connection, ttl: Ttl) -> mysql::Result<Fitness> {
     let answers = connection.query(&format!(
         "SET SESSION wait_timeout={}, character_set_results=utf8mb4, sql_select_limit=100, \
          sql_big_selects=1;\n{}",
         ttl.get().as_millis().div_ceil(1000),
-        show_global("VARIABLES", &SETTINGS)
+        show_global_sql("VARIABLES", &SETTINGS)
     ))?;
-    Ok(judge_fitness(&read_global(&answers)))
+    Ok(judge_server_fitness(&parse_global_values(&answers)))
 }
 
 fn slot_lock_name(key: &Key, slot: u16) -> String {
@@ -208,7 +208,7 @@ pub(super) fn locking_session(
 
 /// Reports a server on which `lock=row` adds nothing to the lease.
 pub(super) fn fitness_finding(settings: &GlobalValues) -> Option<Finding> {
-    if judge_fitness(settings) != Fitness::LeaseOnly {
+    if judge_server_fitness(settings) != Fitness::LeaseOnly {
         return None;
     }
     Some(Finding::warning(
@@ -229,7 +229,7 @@ enum Fitness {
     Unfit(&'static str),
 }
 
-fn judge_fitness(settings: &GlobalValues) -> Fitness {
+fn judge_server_fitness(settings: &GlobalValues) -> Fitness {
     let get = |name| settings.get(name).map_or("", String::as_str);
     let has_group = !get("group_replication_group_name").is_empty();
     if get("wsrep_on") == "ON" {
@@ -255,7 +255,7 @@ mod tests {
         let judge = |pairs: &[(&str, &str)]| {
             let pairs = pairs.iter();
             let settings = pairs.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-            judge_fitness(&settings.collect())
+            judge_server_fitness(&settings.collect())
         };
         assert_eq!(judge(&[]), Fitness::Fit);
         assert_eq!(judge(&[("wsrep_on", "OFF")]), Fitness::Fit);

@@ -36,7 +36,9 @@ pub(super) fn session_statements(
     // variable has no effect.
     let sync = lacks.wsrep.wrap_galera_only(", wsrep_sync_wait=7");
 
-    let (mut mode, consistency) = lacks.group.settings(need, mode_with_galera_checks(lacks));
+    let (mut mode, consistency) = lacks
+        .group
+        .sql_mode_and_settings(need, sql_mode_with_galera_checks(lacks));
     if needs_primary {
         mode = format!("IF({IS_READ_ONLY},'{NEEDS_PRIMARY}',{mode})");
     }
@@ -57,7 +59,7 @@ pub(super) fn session_statements(
 
 /// Returns an expression for `sql_mode`. It yields the strict mode, or a mode that does not exist
 /// and so makes the settings fail.
-fn mode_with_galera_checks(lacks: UnsupportedSettings) -> String {
+fn sql_mode_with_galera_checks(lacks: UnsupportedSettings) -> String {
     let mut mode = "'STRICT_ALL_TABLES'".to_owned();
 
     // A Galera node reads its clock once for a packet, before the packet can reset a preset time.
@@ -138,7 +140,7 @@ const MYSQL_WITH_GALERA: &str = "@@version_comment LIKE '%XtraDB Cluster%' \
 pub(super) const HAS_GALERA: &str = "THE_SETTINGS_OF_GALERA";
 
 /// Returns an expression that is null on a Galera node, and `call` elsewhere.
-pub(super) fn unless_galera(call: &str, lacks: UnsupportedSettings) -> String {
+pub(super) fn unless_galera_sql(call: &str, lacks: UnsupportedSettings) -> String {
     let is_on = lacks.wsrep.wrap_galera_only("OR @@wsrep_on");
     format!("IF({MYSQL_WITH_GALERA}{is_on},NULL,{call})")
 }
@@ -151,12 +153,12 @@ pub(super) const IS_IN_TRANSACTION: &str = "SELECT 1 /*M! AND @@in_transaction *
 pub(super) const SHOW_SESSIONS: &str = "SHOW FULL PROCESSLIST";
 
 /// Shows the sessions again, a moment later.
-pub(super) fn show_sessions_again() -> String {
+pub(super) fn delayed_processlist_sql() -> String {
     format!("DO SLEEP(0.002);\n{SHOW_SESSIONS}")
 }
 
 /// Ends a connection with the statement that it waits for, and shows the remaining
 /// sessions a moment later. An account may always end its own connections.
-pub(super) fn kill(connection: u32) -> String {
-    format!("KILL {connection};\n{}", show_sessions_again())
+pub(super) fn kill_sql(connection: u32) -> String {
+    format!("KILL {connection};\n{}", delayed_processlist_sql())
 }

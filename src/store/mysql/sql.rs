@@ -40,12 +40,12 @@ pub(super) fn lock_name_suffix(key: &Key) -> String {
     )
 }
 
-/// The error number of a failed [`assertion`]: ER_SUBQUERY_NO_1_ROW.
+/// The error number of a failed [`assertion_sql`]: ER_SUBQUERY_NO_1_ROW.
 pub(super) const ASSERTION_FAILED: &str = "1242";
 
 /// Returns a statement that fails if `query` yields 0 and not 1, because a subquery then
 /// has two rows. A plain condition is not enough: a server may skip what it does not need.
-pub(super) fn assertion(name: &str, query: &str) -> String {
+pub(super) fn assertion_sql(name: &str, query: &str) -> String {
     format!(
         "SELECT (SELECT n FROM (SELECT 1 AS n UNION ALL SELECT 0) AS one_or_two \
          WHERE n>=({query})) AS {name}"

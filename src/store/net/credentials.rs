@@ -101,17 +101,17 @@ impl Keyring {
             Some(source) if source.is_command || !is_fresh => Some((source.read)(limit)),
             _ => None,
         };
-        self.candidates_after(read)
+        self.candidates_from_source_result(read)
     }
 
     /// Like `candidates`, but uses the credentials that were read ahead. `None` if there are none.
-    pub(super) fn candidates_read_ahead(&self) -> Option<Result<Candidates, StoreError>> {
+    pub(super) fn prefetched_candidates(&self) -> Option<Result<Candidates, StoreError>> {
         let read = (self.source.as_ref()?.read_ahead)()?;
-        Some(self.candidates_after(Some(read)))
+        Some(self.candidates_from_source_result(Some(read)))
     }
 
     /// `read` is `None` if the source was not asked.
-    fn candidates_after(
+    fn candidates_from_source_result(
         &self,
         read: Option<Result<Fields, StoreError>>,
     ) -> Result<Candidates, StoreError> {

@@ -22,7 +22,7 @@ const WORTH_DISCONNECTING: Duration = Duration::from_secs(10);
 
 /// Returns whether a server has room for idle connections. All its applications share the
 /// limit, so above half of it, jobs and waiters connect only for their calls.
-pub(crate) fn has_room(connected: u64, limit: u64) -> bool {
+pub(crate) fn has_spare_connections(connected: u64, limit: u64) -> bool {
     connected <= limit / 2
 }
 
@@ -127,7 +127,7 @@ impl Dialer {
         self.host
     }
 
-    pub(crate) fn take_connected(&mut self) -> Option<Connected> {
+    pub(crate) fn take_connection_report(&mut self) -> Option<Connected> {
         self.report.take()
     }
 
@@ -137,18 +137,18 @@ impl Dialer {
     }
 
     /// Moves on to the next host. A lease has no time to wait twice for one that hangs.
-    pub(crate) fn leave_host(&mut self) {
+    pub(crate) fn move_to_next_host(&mut self) {
         self.host = (self.host + 1) % self.server.address.host_count();
     }
 
     /// Leaves a host that accepts no writes.
-    pub(crate) fn leave_read_only(&mut self) {
+    pub(crate) fn leave_read_only_host(&mut self) {
         self.read_only.insert(self.host);
-        self.leave_host();
+        self.move_to_next_host();
     }
 
     /// Makes the next connection begin with this host.
-    pub(crate) fn begin_with(&mut self, host: usize) {
+    pub(crate) fn set_first_host(&mut self, host: usize) {
         self.host = host;
     }
 
@@ -159,7 +159,7 @@ impl Dialer {
 
     /// Leaves a host whose connection broke, and returns the error.
     pub(crate) fn leave_broken_host(&mut self, error: &io::Error) -> StoreError {
-        self.leave_host();
+        self.move_to_next_host();
         error::connection_lost(&self.server, error)
     }
 
@@ -170,7 +170,7 @@ impl Dialer {
     pub(crate) fn fail_over(&mut self, error: StoreError) -> StoreError {
         let host = self.host;
         let count = self.server.address.host_count();
-        self.leave_host();
+        self.move_to_next_host();
 
         if let StoreError::Transient(text) = &error {
             self.writer_error = Some(text.clone());
@@ -254,7 +254,7 @@ impl Dialer {
         }
 
         *self.server.last_login() = None;
-        if let Some(candidates) = self.server.keyring.candidates_read_ahead() {
+        if let Some(candidates) = self.server.keyring.prefetched_candidates() {
             match self.connect_with(&candidates?, &log_in) {
                 // The password may have changed since it was read.
                 Err(StoreError::Denied(_)) => {}

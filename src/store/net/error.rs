@@ -8,7 +8,7 @@ use super::server::Server;
 use super::server_address::ServerAddress;
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
 use crate::store::phrases::with_advice_for_slow_server;
-use crate::store::tls::{TlsFault, explain, is_mismatch};
+use crate::store::tls::{TlsFault, explain, is_protocol_mismatch};
 use crate::system::errors;
 
 /// A failed attempt to connect.
@@ -35,7 +35,7 @@ impl FailureKind {
     pub(crate) fn from_io_error(error: &io::Error) -> Self {
         match error.kind() {
             ErrorKind::ConnectionReset => Self::ConnectionReset,
-            _ if is_mismatch(error) => Self::Mismatch,
+            _ if is_protocol_mismatch(error) => Self::Mismatch,
             _ => Self::Other,
         }
     }
@@ -84,7 +84,7 @@ pub(crate) fn login_error(server: &impl Display, error: &io::Error) -> StoreErro
     let why = describe(error);
     let tls = format!("cannot use TLS with {server}: {why}");
     match explain(error) {
-        Some(TlsFault::Temporary(_)) if !is_mismatch(error) => Unreachable(tls),
+        Some(TlsFault::Temporary(_)) if !is_protocol_mismatch(error) => Unreachable(tls),
         Some(_) => Denied(tls),
         None if is_timeout(error) || is_hang_up(error) => {
             let text = format!(

@@ -22,7 +22,7 @@ mod sleeper;
 mod stream;
 mod url;
 
-pub(super) use dialer::{Dial, Dialer, has_room};
+pub(super) use dialer::{Dial, Dialer, has_spare_connections};
 pub(super) use error::{
     ConnectFailure, FailureKind, connection_lost, is_timeout, login_error, no_primary_message,
 };
@@ -31,5 +31,5 @@ pub(super) use server_address::{Peer, ServerAddress};
 pub(super) use stream::Stream;
 pub(super) use url::{
     TLS_PARAMETERS, UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode,
-    split_checked, unknown_parameter,
+    split_checked, unknown_parameter_message,
 };

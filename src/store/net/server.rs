@@ -94,7 +94,7 @@ impl Server {
     }
 
     /// Returns user and password, if there is a user.
-    pub(crate) fn login(&self) -> Option<(&str, &str)> {
+    pub(crate) fn user_and_password(&self) -> Option<(&str, &str)> {
         Some((self.user.as_deref()?, self.password().unwrap_or_default()))
     }
 

@@ -90,7 +90,8 @@ impl UrlSyntax {
         }
 
         for (place, (name, value)) in pairs {
-            let Some(field) = self.parameter_field(&name, || unknown_parameter(query, place))?
+            let Some(field) =
+                self.parameter_field(&name, || unknown_parameter_message(query, place))?
             else {
                 continue;
             };
@@ -205,7 +206,7 @@ pub(crate) fn numbered_pairs(query: &str) -> impl Iterator<Item = (usize, &str)>
 }
 
 /// Names the parameter at this place of a query, by its position if it may be part of a password.
-pub(crate) fn unknown_parameter(query: &str, place: usize) -> String {
+pub(crate) fn unknown_parameter_message(query: &str, place: usize) -> String {
     let name = parameter_name(query.split('&').nth(place).unwrap_or_default());
     let is_word = name
         .chars()

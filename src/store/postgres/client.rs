@@ -121,12 +121,17 @@ impl ReconnectingClient {
 
     /// Returns whether the server has room for an idle connection. Behind a pool, the server's
     /// numbers are irrelevant.
-    pub(super) fn has_room(&mut self) -> Result<bool> {
+    pub(super) fn has_spare_connections(&mut self) -> Result<bool> {
         let limits = self
             .ask_if_possible(SELECT_CONNECTION_USAGE)?
             .unwrap_or_default();
         let is_any_crowded = limits
-            .read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)))?
+            .read(|row| {
+                Ok(net::has_spare_connections(
+                    row.number("used")?,
+                    row.number("most")?,
+                ))
+            })?
             .contains(&false);
         Ok(!is_any_crowded || self.is_pooled()?)
     }
@@ -138,7 +143,7 @@ impl ReconnectingClient {
             return;
         }
         if self.dialer.stays_connected.is_none() {
-            self.dialer.stays_connected = self.has_room().ok();
+            self.dialer.stays_connected = self.has_spare_connections().ok();
         }
         if self.dialer.stays_connected == Some(false) {
             self.disconnect();

@@ -49,7 +49,7 @@ impl Database {
             Some("session" | "row") => true,
             Some(_) => return Err(fields.invalid_value(Field::Lock, &"must be 'session', if set")),
         };
-        let binding = match fields.with_origin(Extra::ChannelBinding) {
+        let binding = match fields.text_and_origin(Extra::ChannelBinding) {
             None | Some(("prefer", _)) => BindingMode::Prefer,
             Some(("disable", _)) => BindingMode::Disable,
             Some(("require", _)) => BindingMode::Require,
@@ -64,7 +64,7 @@ impl Database {
         translate_tls(&mut fields)?;
         translate_host_and_port(&mut fields)?;
         let mut server = Server::new(&fields, &URL, false)?;
-        server.tls.follow_libpq();
+        server.tls.adopt_libpq_rules();
 
         let user = server
             .user

@@ -70,7 +70,7 @@ pub(super) struct MissingRights {
 }
 
 /// Runs the checks that apply to this server.
-pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
+pub(super) fn findings_from_facts(facts: &ServerFacts) -> Vec<Finding> {
     type Check = fn(&ServerFacts) -> Finding;
     let checks: [(Check, bool); _] = [
         (check_version, true),
@@ -249,7 +249,7 @@ fn check_transactions(facts: &ServerFacts) -> Finding {
 
     let seen = format!("{}; {} transactions old", old.description, old.age);
     let why = "while it is open, the lock table grows and renewals slow down";
-    Finding::warning("transactions", seen, why, advice_to_end(old))
+    Finding::warning("transactions", seen, why, advice_to_end_transaction(old))
 }
 
 fn check_contention(facts: &ServerFacts) -> Finding {
@@ -261,11 +261,11 @@ fn check_contention(facts: &ServerFacts) -> Finding {
         "contention",
         &blocker.description,
         why,
-        advice_to_end(blocker),
+        advice_to_end_transaction(blocker),
     )
 }
 
-fn advice_to_end(transaction: &OpenTransaction) -> String {
+fn advice_to_end_transaction(transaction: &OpenTransaction) -> String {
     let statement = &transaction.ending;
     format!("let that transaction finish, or end it as an administrator:\n{statement}")
 }

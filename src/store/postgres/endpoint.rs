@@ -22,7 +22,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         database: database.name.clone(),
         table: "dblock.lock".to_owned(),
         schema: |server, database| schema::script(database, server.user.as_deref()),
-        fence: locks::fence,
+        fence: locks::fence_sql,
     };
 
     let all = database.server.clone();

@@ -88,7 +88,7 @@ const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(p
 
 /// See [`Store::examine`](crate::store::Store::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
-    let mut findings = doctor::judge(&collect_facts(client)?);
+    let mut findings = doctor::findings_from_facts(&collect_facts(client)?);
     let query = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
     if let Some(origin) = read_if_visible(client, query, read_name)?.pop() {
         findings.push(Finding::fine(ORIGIN_CHECK, origin));
@@ -116,13 +116,13 @@ pub(super) fn cluster_id(client: &mut ReconnectingClient) -> Result<Option<Strin
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
 pub(super) fn blockers(client: &mut ReconnectingClient) -> Result<Vec<String>> {
-    let answer = client.ask(select_blockers(&format!(
+    let answer = client.ask(select_blockers_sql(&format!(
         "{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}"
     )))?;
     answer.read(|row| Ok(read_transaction(row)?.description))
 }
 
-fn select_blockers(pids: &str) -> String {
+fn select_blockers_sql(pids: &str) -> String {
     format!(
         "{TABLES}, {LOCKS} {OTHERS} WHERE datname=current_database() AND pid IN ({pids}) \
          ORDER BY since, pid LIMIT 10"
@@ -156,7 +156,7 @@ fn collect_facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
             &format!("{OTHERS} {HOLDING_BACK}"),
             read_transaction,
         )?,
-        blockers: read_if_visible(client, &select_blockers(ROW_BLOCKERS), read_transaction)?,
+        blockers: read_if_visible(client, &select_blockers_sql(ROW_BLOCKERS), read_transaction)?,
         triggers: client.ask(on_tables(TRIGGERS))?.read(read_name)?,
         foreign_keys: client.ask(on_tables(FOREIGN_KEYS))?.read(read_name)?,
         missing_rights: client

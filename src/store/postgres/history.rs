@@ -8,11 +8,14 @@ const HISTORY: &str = "dblock.history";
 
 /// Records the end of a lease. The holder's report replaces those of others, but not
 /// vice versa.
-pub(super) fn insert_entry(entry: &Entry) -> String {
-    insert_entry_with_context(entry, None)
+pub(super) fn insert_entry_sql(entry: &Entry) -> String {
+    insert_entry_with_context_sql(entry, None)
 }
 
-pub(super) fn insert_entry_with_context(entry: &Entry, context: Option<&[Assignment]>) -> String {
+pub(super) fn insert_entry_with_context_sql(
+    entry: &Entry,
+    context: Option<&[Assignment]>,
+) -> String {
     let mut row = SQL.entry_columns(entry);
     if let Some(context) = context {
         row.extend_from_slice(context);
@@ -27,14 +30,14 @@ pub(super) fn insert_entry_with_context(entry: &Entry, context: Option<&[Assignm
         let replacements = row
             .iter()
             .map(|(name, _)| format!("{name}=excluded.{name}"));
-        SQL.upsert(HISTORY, "token,owner_id", &row, &join(replacements, ","))
+        SQL.upsert_sql(HISTORY, "token,owner_id", &row, &join(replacements, ","))
     }
 }
 
 /// Selects keys by jumping from one to the next in the index. DISTINCT would read every entry.
-pub(super) fn select_keys(after: Option<&Key>, limit: u32) -> String {
-    let first = next_key(&SQL.text_literal(after.map_or("", Key::as_str)));
-    let next = next_key("name");
+pub(super) fn select_keys_sql(after: Option<&Key>, limit: u32) -> String {
+    let first = next_key_sql(&SQL.text_literal(after.map_or("", Key::as_str)));
+    let next = next_key_sql("name");
     format!(
         "WITH RECURSIVE known(name) AS \
          ({first} UNION ALL SELECT ({next}) FROM known WHERE name IS NOT NULL) \
@@ -43,6 +46,6 @@ pub(super) fn select_keys(after: Option<&Key>, limit: u32) -> String {
 }
 
 /// Selects the key that follows `after`, which is a literal or a column.
-fn next_key(after: &str) -> String {
+fn next_key_sql(after: &str) -> String {
     format!("SELECT min(lock_key) FROM {HISTORY} WHERE lock_key>{after}")
 }

@@ -27,7 +27,7 @@ const KEEP_VACANT_MS: u64 = 86_400_000;
 /// Takes a slot if it is free, `unless` a condition holds. The slot is checked twice. The first
 /// check avoids the row lock and the commit if the slot is busy. The second check decides, under
 /// the row lock.
-pub(super) fn take_slot(request: &Request, success: OnSuccessRow, unless: &str) -> String {
+pub(super) fn take_slot_sql(request: &Request, success: OnSuccessRow, unless: &str) -> String {
     // All times of the lease come from one reading of the clock.
     let clock = "began";
     let dialect = Dialect {
@@ -46,10 +46,10 @@ pub(super) fn take_slot(request: &Request, success: OnSuccessRow, unless: &str) 
 
     let names = names.join(",");
     let values = values.join(",");
-    let key = SQL.matches_keys([&request.key]);
+    let key = SQL.matches_keys_sql([&request.key]);
     let slot = request.slot;
-    let token = next_token(&request.key);
-    let is_free = SQL.is_free_as("l.", success == OnSuccessRow::Keep);
+    let token = next_token_sql(&request.key);
+    let is_free = SQL.is_free_qualified_sql("l.", success == OnSuccessRow::Keep);
     format!(
         "INSERT INTO {LOCKS} AS l ({names},state,token) \
          SELECT {values},'held',{token} FROM (SELECT {NOW} AS began) AS clock \
@@ -59,35 +59,35 @@ pub(super) fn take_slot(request: &Request, success: OnSuccessRow, unless: &str) 
     )
 }
 
-fn next_token(key: &Key) -> String {
-    let key = SQL.matches_keys([key]);
+fn next_token_sql(key: &Key) -> String {
+    let key = SQL.matches_keys_sql([key]);
     format!("GREATEST({MIN_TOKEN},(SELECT max(token)+1 FROM {LOCKS} WHERE {key}))")
 }
 
 /// Gives a lease a token above all others of its key, and selects it.
-pub(super) fn raise_token(grant: &Grant) -> String {
-    let token = next_token(&grant.key);
-    let own = SQL.matches_grant(grant);
+pub(super) fn raise_token_sql(grant: &Grant) -> String {
+    let token = next_token_sql(&grant.key);
+    let own = SQL.matches_grant_sql(grant);
     format!("UPDATE {LOCKS} SET token={token} WHERE {own} RETURNING token")
 }
 
-/// Selects the highest token of a request's [rivals](is_rival), or NULL if it has none.
-pub(super) fn highest_rival_token(request: &Request) -> String {
-    let which = is_rival(request);
+/// Selects the highest token of a request's [rivals](is_rival_sql), or NULL if it has none.
+pub(super) fn highest_rival_token_sql(request: &Request) -> String {
+    let which = is_rival_sql(request);
     format!("SELECT max(token) FROM {LOCKS} WHERE {which}")
 }
 
-/// Waits until no transaction has a [`fence`] on the row of a rival. The order keeps two such
+/// Waits until no transaction has a [`fence_sql`] on the row of a rival. The order keeps two such
 /// statements from deadlocking.
-pub(super) fn await_fences(request: &Request) -> String {
-    let which = is_rival(request);
+pub(super) fn await_fences_sql(request: &Request) -> String {
+    let which = is_rival_sql(request);
     format!("SELECT slot FROM {LOCKS} WHERE {which} ORDER BY slot FOR UPDATE")
 }
 
 /// Matches the rows, vacant or not, whose last holder could not have run beside this request,
 /// because it had another number of slots. Shared holders have a number of their own.
-fn is_rival(request: &Request) -> String {
-    let key = SQL.matches_keys([&request.key]);
+fn is_rival_sql(request: &Request) -> String {
+    let key = SQL.matches_keys_sql([&request.key]);
     let slots = request.terms.slots;
     let is_for_jobs = format!(
         "(slot<{SLOTS_MAX} OR slot>={} AND slot<{})",
@@ -96,27 +96,27 @@ fn is_rival(request: &Request) -> String {
     format!("{key} AND slots NOT IN (0,{slots}) AND {is_for_jobs}")
 }
 
-pub(super) fn block(key: &Key, duration: Option<Duration>, by: &Claimant) -> String {
+pub(super) fn block_sql(key: &Key, duration: Option<Duration>, by: &Claimant) -> String {
     let clock = SQL.now;
     let own = [("acquired_at", clock.into()), ("token", MIN_TOKEN.into())];
-    Dialect { clock, ..SQL }.block(key, duration, by, &own)
+    Dialect { clock, ..SQL }.block_sql(key, duration, by, &own)
 }
 
-pub(super) fn vacate(which: &str) -> String {
+pub(super) fn vacate_sql(which: &str) -> String {
     format!("UPDATE {LOCKS} SET {VACATE} WHERE {which} AND NOT {IS_VACANT}")
 }
 
 /// Deletes some old vacant rows; then vacates some obsolete ones, and selects them as they were.
 /// Neither statement waits for a row.
-pub(super) fn sweep() -> [String; 2] {
+pub(super) fn sweep_statements() -> [String; 2] {
     let batch = format!("LIMIT {SWEEP_BATCH_SIZE} FOR UPDATE SKIP LOCKED");
     let delete_vacant = format!(
         "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
          WHERE {IS_VACANT} AND acquired_at<{NOW}-{KEEP_VACANT_MS} AND token<{MIN_TOKEN} {batch})"
     );
 
-    let is_obsolete = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
-    let obsolete = ReconnectingClient::select_locks(&is_obsolete);
+    let is_obsolete = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free_sql(true));
+    let obsolete = ReconnectingClient::select_locks_sql(&is_obsolete);
     let vacate_obsolete = format!(
         "WITH was AS ({obsolete} {batch}) UPDATE {LOCKS} AS l SET {VACATE} FROM was \
          WHERE (l.lock_key,l.slot)=(was.lock_key,was.slot) RETURNING was.*"
@@ -130,34 +130,34 @@ impl LockTable for ReconnectingClient {
 
     const BEGIN_AND_COMMIT: Option<[&str; 2]> = None;
 
-    fn can_combine(&self) -> bool {
+    fn can_combine_writes(&self) -> bool {
         true
     }
 
     /// Each write gives the row a new owner id or a new note.
-    fn was_written(row: &Row, _: &mut Packet) -> String {
-        let slot = SQL.matches_slot(&row.grant.key, row.grant.slot);
+    fn was_written_sql(row: &Row, _: &mut Packet) -> String {
+        let slot = SQL.matches_slot_sql(&row.grant.key, row.grant.slot);
         let owner = SQL.text_literal(row.grant.owner.as_str());
-        let note = SQL.has_note_of(row);
+        let note = SQL.has_same_note_sql(row);
         format!("EXISTS (SELECT FROM {LOCKS} WHERE {slot} AND owner_id={owner} AND {note})")
     }
 
-    fn select_locks(which: &str) -> String {
+    fn select_locks_sql(which: &str) -> String {
         format!(
             "SELECT *, {NOW} AS now_ms, acquired_at AS acquired_ms FROM {LOCKS} \
              WHERE {which} AND NOT {IS_VACANT} ORDER BY lock_key, slot"
         )
     }
 
-    fn insert_once(row: Vec<Assignment>) -> String {
+    fn insert_if_absent_sql(row: Vec<Assignment>) -> String {
         format!("INSERT {} ON CONFLICT DO NOTHING", into_clause(LOCKS, &row))
     }
 }
 
 /// Fails with SQLSTATE 22012 unless the lease is held, and prevents a takeover until the
 /// transaction ends. Renewals and the release are not blocked, because they change no unique key.
-pub(super) fn fence(table: &str, grant: &Grant) -> String {
-    let is_held = SQL.is_held(grant, Revive::Refused);
+pub(super) fn fence_sql(table: &str, grant: &Grant) -> String {
+    let is_held = SQL.is_held_sql(grant, Revive::Refused);
     format!(
         "SELECT 1/count(*) AS held FROM (SELECT FROM {table} WHERE {is_held} FOR KEY SHARE) AS lease"
     )

@@ -32,7 +32,7 @@ const OLDEST_VERSION: u32 = 13;
 const UNSUPPORTED: &str = "asks for a login method that dblock does not support, such as GSSAPI or \
                            OAuth; allow scram-sha-256 in its pg_hba.conf";
 
-fn unsuitable(why: &str) -> Fault {
+fn unsuitable_server_fault(why: &str) -> Fault {
     Fault::Unsuitable(why.to_owned())
 }
 
@@ -107,7 +107,7 @@ pub(super) fn log_in(
     if let (Some(wanted), Peer::Socket(_)) = (database.server_user(), &dial.peer) {
         let user = User::from_uid(open.stream.peer_user()?.into());
         if user.ok().flatten().is_none_or(|user| user.name != wanted) {
-            return Err(unsuitable(
+            return Err(unsuitable_server_fault(
                 "does not belong to the user named in requirepeer",
             ));
         }
@@ -117,7 +117,7 @@ pub(super) fn log_in(
         open.ask_for_tls(dial)?;
     }
     if dial.server.tls.is_required() && !open.key.is_encrypted {
-        return Err(unsuitable(
+        return Err(unsuitable_server_fault(
             "offers no TLS, but sslmode requires it; no password was sent",
         ));
     }
@@ -227,7 +227,9 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             let nonce = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
             authenticate_with_scram(open, &Scram::new(binding, nonce), password?)?;
         }
-        _ if database.binding == BindingMode::Require => return Err(unsuitable(UNBOUND)),
+        _ if database.binding == BindingMode::Require => {
+            return Err(unsuitable_server_fault(UNBOUND));
+        }
         Message::AuthenticationOk => return Ok(()),
         Message::AuthenticationMd5Password(body) => {
             let hash = md5_hash(user.as_bytes(), password?.as_bytes(), body.salt());
@@ -242,7 +244,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             open.send(|output| frontend::password_message(password, output))?;
         }
         Message::AuthenticationGss | Message::AuthenticationSspi => {
-            return Err(unsuitable(UNSUPPORTED));
+            return Err(unsuitable_server_fault(UNSUPPORTED));
         }
         _ => return Err(Fault::Invalid),
     }
@@ -267,8 +269,8 @@ fn choose_channel_binding(
 
     Ok(match hash {
         Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
-        _ if binding == BindingMode::Require => return Err(unsuitable(UNBOUND)),
-        _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsuitable(UNSUPPORTED)),
+        _ if binding == BindingMode::Require => return Err(unsuitable_server_fault(UNBOUND)),
+        _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsuitable_server_fault(UNSUPPORTED)),
         // Lets the server detect that its offer of channel binding was stripped in transit.
         Some(_) => ChannelBinding::Unrequested,
         None => ChannelBinding::Unsupported,
@@ -285,7 +287,7 @@ fn authenticate_with_scram(
 
     let unproven = "did not prove that it knows the password; check the address and any proxy";
     let Message::AuthenticationSaslContinue(challenge) = next_login_message(open)? else {
-        return Err(unsuitable(unproven));
+        return Err(unsuitable_server_fault(unproven));
     };
     let proof = scram.prove(password, challenge.data()).ok_or_else(|| {
         Fault::Unsuitable(format!(
@@ -299,6 +301,6 @@ fn authenticate_with_scram(
         Message::AuthenticationSaslFinal(last) if last.data() == proof.expected.as_bytes() => {
             Ok(())
         }
-        _ => Err(unsuitable(unproven)),
+        _ => Err(unsuitable_server_fault(unproven)),
     }
 }

@@ -63,7 +63,7 @@ impl Connection {
 
     /// Switches to TLS if the server offers it.
     pub(super) fn ask_for_tls(&mut self, dial: &Dial<'_>) -> Result<(), Fault> {
-        self.send_fixed(frontend::ssl_request)?;
+        self.send_with_infallible_encoder(frontend::ssl_request)?;
         // Exactly one byte: more plain text must not be read as if it had come through TLS.
         let mut answer = [0];
         self.stream.read_exact(&mut answer)?;
@@ -100,7 +100,10 @@ impl Connection {
         Ok(self.stream.flush()?)
     }
 
-    fn send_fixed(&mut self, encode: impl FnOnce(&mut BytesMut)) -> Result<(), Fault> {
+    fn send_with_infallible_encoder(
+        &mut self,
+        encode: impl FnOnce(&mut BytesMut),
+    ) -> Result<(), Fault> {
         self.send(|output| {
             encode(output);
             Ok(())
@@ -223,8 +226,9 @@ impl Connection {
     /// Sends a cancel request in place of a login. The server closes the connection once it has
     /// forwarded the request to the session.
     pub(super) fn cancel(mut self, key: &SessionKey) {
-        let sent =
-            self.send_fixed(|output| frontend::cancel_request(key.process, key.secret, output));
+        let sent = self.send_with_infallible_encoder(|output| {
+            frontend::cancel_request(key.process, key.secret, output)
+        });
         if sent.is_ok() {
             self.receive().ok();
         }
@@ -264,7 +268,7 @@ impl Drop for Connection {
     fn drop(&mut self) {
         if self.is_ready {
             self.stream.set_deadline(clock::now() + NONBLOCKING_TIMEOUT);
-            self.send_fixed(frontend::terminate).ok();
+            self.send_with_infallible_encoder(frontend::terminate).ok();
         }
     }
 }

@@ -75,7 +75,7 @@ impl PostgresQueue {
 
     /// Records the request's terms. If the request has to yield to earlier waiters, returns an SQL
     /// condition that is true if there are any.
-    pub(super) fn note_request(&mut self, request: &Request) -> Option<String> {
+    pub(super) fn note_request_and_build_yield_sql(&mut self, request: &Request) -> Option<String> {
         self.shared.terms = request.terms;
         let yields_once = std::mem::take(&mut self.yields_once);
         let was_unreadable = std::mem::take(&mut self.is_unreadable);
@@ -85,8 +85,8 @@ impl PostgresQueue {
 
         let goes_first = match &self.shown_as {
             // The wait has failed. If the server has restarted, those ahead are about to reconnect.
-            Some(waiter) if request.yields => is_ahead_of(waiter),
-            Some(waiter) => format!("{IS_PRESENT} AND {}", is_ahead_of(waiter)),
+            Some(waiter) if request.yields => is_ahead_of_sql(waiter),
+            Some(waiter) => format!("{IS_PRESENT} AND {}", is_ahead_of_sql(waiter)),
             None => IS_PRESENT.to_owned(),
         };
         let waiters = from_waiters_clause(&request.key);
@@ -95,18 +95,18 @@ impl PostgresQueue {
 
     /// Adds the removal of the waiter to a packet, if it may still have a row. The result is
     /// for [`wake_locally()`].
-    pub(super) fn leave(&mut self, key: &Key, packet: &mut Packet) -> Option<Handle> {
+    pub(super) fn push_waiter_removal(&mut self, key: &Key, packet: &mut Packet) -> Option<Handle> {
         let overtaken = self.shared.leave();
         let id = self.shown_as.as_ref()?;
 
         begin_housekeeping(packet);
         if !overtaken.is_empty() {
-            packet.push(pass_over(&overtaken));
+            packet.push(mark_presumed_dead_sql(&overtaken));
         }
-        packet.push(SQL.forget_waiters(self.shown_as.as_slice()));
-        packet.push(format!("UNLISTEN {}", channel(id)));
+        packet.push(SQL.forget_waiters_sql(self.shown_as.as_slice()));
+        packet.push(format!("UNLISTEN {}", notify_channel(id)));
         // The first waiter has to watch the lease, and there may be another free slot.
-        Some(wake(key, packet))
+        Some(push_commit_and_wake(key, packet))
     }
 
     /// See [`QueueStore::look`](crate::store::queue::QueueStore::look).
@@ -130,7 +130,8 @@ impl PostgresQueue {
         } else {
             Packet::default()
         };
-        let select_rows = ReconnectingClient::select_locks(&SQL.matches_keys([&waiter.key]));
+        let select_rows =
+            ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([&waiter.key]));
         let queue = packet.push(format!(
             "SELECT waiter_id, seen, {}-since AS waiting_ms, backend, {IS_PRESENT} AS is_present {} ORDER BY place",
  SQL.clock,
@@ -162,17 +163,17 @@ impl PostgresQueue {
             .had_room_at
             .is_some_and(|at| clock::now() - at < HEARTBEAT);
         if !is_room_known || self.is_far {
-            self.had_room_at = client.has_room()?.then(clock::now);
+            self.had_room_at = client.has_spare_connections()?.then(clock::now);
         }
         let listens = self.can_listen(client)?;
 
         let backend = if listens { "pg_backend_pid()" } else { "NULL" };
-        let show = SQL.upsert_waiter(waiter, Some(("backend", backend.to_owned())));
+        let show = SQL.upsert_waiter_sql(waiter, Some(("backend", backend.to_owned())));
         let mut packet = Packet::default();
         packet.push(UNFLUSHED);
         packet.push(format!("{show},backend=excluded.backend"));
         if listens {
-            packet.push(format!("LISTEN {}", channel(&waiter.id)));
+            packet.push(format!("LISTEN {}", notify_channel(&waiter.id)));
         }
         packet.commit();
         Ok(packet)
@@ -261,33 +262,33 @@ fn count_present(rows: &[ListedWaiter]) -> u64 {
     present.count() as u64
 }
 
-fn channel(waiter: &Owner) -> String {
+fn notify_channel(waiter: &Owner) -> String {
     quote_identifier(&format!("dblock_{waiter}"))
 }
 
 /// Returns the FROM and WHERE of a key's waiters.
 fn from_waiters_clause(key: &Key) -> String {
-    format!("FROM dblock.waiter WHERE {}", SQL.is_waiting(Some(key)))
+    format!("FROM dblock.waiter WHERE {}", SQL.is_waiting_sql(Some(key)))
 }
 
 /// Everybody is ahead of a waiter without a row.
-fn is_ahead_of(waiter: &Owner) -> String {
+fn is_ahead_of_sql(waiter: &Owner) -> String {
     let id = SQL.text_literal(waiter.as_str());
     format!("(place<(SELECT place FROM dblock.waiter WHERE waiter_id={id})) IS NOT FALSE")
 }
 
 /// Marks waiters that are presumed dead. One that is alive wakes up, and removes the mark.
-fn pass_over(waiters: &[WaiterAhead]) -> String {
+fn mark_presumed_dead_sql(waiters: &[WaiterAhead]) -> String {
     format!(
         "UPDATE dblock.waiter SET backend=0 WHERE waiter_id IN (SELECT waiter_id FROM dblock.waiter \
          WHERE {} FOR UPDATE SKIP LOCKED) RETURNING {NOTIFY}",
-        SQL.matches_unchanged_waiters(waiters)
+        SQL.matches_unchanged_waiters_sql(waiters)
     )
 }
 
 /// Commits what a packet has so far, and then wakes the first waiter. The result is for
 /// [`wake_locally()`], and also names the next ones, which need time to log in.
-pub(super) fn wake(key: &Key, packet: &mut Packet) -> Handle {
+pub(super) fn push_commit_and_wake(key: &Key, packet: &mut Packet) -> Handle {
     begin_housekeeping(packet);
     packet.push(format!(
         "SELECT waiter_id, CASE WHEN place=min(place) OVER () THEN {NOTIFY} END \
@@ -298,7 +299,7 @@ pub(super) fn wake(key: &Key, packet: &mut Packet) -> Handle {
 
 /// Wakes those of the named waiters that are on this host and have no connection. If that
 /// fails, they check again after their pause.
-pub(super) fn wake_locally(woken: Option<&StatementResult>) {
+pub(super) fn wake_local_waiters(woken: Option<&StatementResult>) {
     if let Some(woken) = woken
         && let Ok(ids) = woken.read(|row| row.text("waiter_id"))
         && !ids.is_empty()

@@ -25,7 +25,7 @@ pub(super) const LOCKS: &str = "dblock.lock";
 /// older dblocks must refuse sets a number above 1.
 const VERSION: &str = "dblock schema version ";
 
-pub(super) fn enable_trimming() -> String {
+pub(super) fn enable_trimming_sql() -> String {
     format!("COMMENT ON TABLE dblock.history IS {TRIMMING_COMMENT}")
 }
 
@@ -44,7 +44,7 @@ static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| split_statements(SCH
 /// with its rights. A new account has no password, because that does not belong in a script.
 pub(super) fn script(database: &str, user: Option<&str>) -> String {
     let name = quote_identifier(database);
-    let create_database = unless_exists(
+    let create_database = psql_unless_exists(
         &format!("CREATE DATABASE {name} ENCODING UTF8 TEMPLATE template0"),
         "pg_database WHERE datname",
         database,
@@ -57,7 +57,7 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
     let trim = format!(
         "\n-- Runs delete old history in a new database. An existing one needs \
          `dblock init --trim-history`.\n\\if :is_new\n{};\n\\endif\n",
-        enable_trimming()
+        enable_trimming_sql()
     );
 
     let parts = SCHEMA.split_once("-- CREATE ROLE \"USER\" LOGIN;");
@@ -66,7 +66,7 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
     };
 
     let role = quote_identifier(user);
-    let create_role = unless_exists(
+    let create_role = psql_unless_exists(
         &format!("CREATE ROLE {role} LOGIN"),
         "pg_roles WHERE rolname",
         user,
@@ -82,7 +82,7 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
 
 /// Makes psql execute `statement` unless a catalog has `name`. `catalog` includes the column to
 /// compare, as in `pg_roles WHERE rolname`.
-fn unless_exists(statement: &str, catalog: &str, name: &str) -> String {
+fn psql_unless_exists(statement: &str, catalog: &str, name: &str) -> String {
     let statement = SQL.text_literal(statement);
     let name = SQL.text_literal(name);
     format!("SELECT {statement}\n  WHERE NOT EXISTS (SELECT FROM {catalog}={name}) \\gexec")
@@ -254,7 +254,7 @@ fn column_fault(found: &[TextRow]) -> Option<String> {
         .or_else(|| {
             found
                 .iter()
-                .find_map(|row| foreign_column_fault(row, &wanted))
+                .find_map(|row| unknown_column_fault(row, &wanted))
         })
 }
 
@@ -279,7 +279,7 @@ fn addable_column_fault(found: &[TextRow]) -> Option<String> {
 }
 
 /// Reports a column that is not dblock's, if an INSERT cannot leave it out.
-fn foreign_column_fault(found: &TextRow, wanted: &[Column]) -> Option<String> {
+fn unknown_column_fault(found: &TextRow, wanted: &[Column]) -> Option<String> {
     let name = found.get("attname")?;
     let has_default = is_true(found, "atthasdef") || found.get("attidentity") != Some("");
     let needs_value = is_true(found, "attnotnull") && !has_default;
@@ -417,7 +417,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
     if is_history_new {
         objects.push(Addition {
             name: String::new(),
-            statement: enable_trimming(),
+            statement: enable_trimming_sql(),
         });
     }
 

@@ -17,12 +17,12 @@ pub(super) const SQL: Dialect = Dialect {
     max_integer: i64::MAX.unsigned_abs(),
     limits_deletes: false,
     orders_by_key: true,
-    unhex,
+    unhex: unhex_sql,
     on_conflict: |unique| format!("ON CONFLICT ({unique}) DO UPDATE SET"),
 };
 
 /// A text cannot contain NUL, which becomes the replacement character.
-fn unhex(digits: &str) -> String {
+fn unhex_sql(digits: &str) -> String {
     let without_nul: String = (0..digits.len())
         .step_by(2)
         .map(|at| match &digits[at..at + 2] {

@@ -67,28 +67,32 @@ impl PostgresStore {
 
         // A transaction of its own, because one that locks two rows could deadlock.
         if !request.former.is_empty() {
-            packet.push(locks::vacate(&SQL.matches_owners(key, &request.former)));
+            packet.push(locks::vacate_sql(
+                &SQL.matches_owners_sql(key, &request.former),
+            ));
         }
         packet.commit();
 
-        let others_wait = self.queue.note_request(request);
+        let others_wait = self.queue.note_request_and_build_yield_sql(request);
         let queued = others_wait
             .as_ref()
             .map(|condition| packet.push(format!("SELECT 1 WHERE {condition}")));
         let expired = if self.has_history {
-            let is_expired = SQL.is_expired(key, request.slot);
-            Some(packet.push(ReconnectingClient::select_locks(&is_expired)))
+            let is_expired = SQL.is_expired_sql(key, request.slot);
+            Some(packet.push(ReconnectingClient::select_locks_sql(&is_expired)))
         } else {
             None
         };
         let unless = others_wait.as_deref().unwrap_or("FALSE");
-        let take = packet.push(locks::take_slot(request, success, unless));
+        let take = packet.push(locks::take_slot_sql(request, success, unless));
 
         // Read the rows after the commit, so that of two conflicting grants, one sees the other.
         packet.commit();
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
-        let rivals = if sql::is_for_a_job(request) {
-            Some(packet.push(locks::highest_rival_token(request)))
+        let rows = packet.push(ReconnectingClient::select_locks_sql(
+            &SQL.matches_keys_sql([key]),
+        ));
+        let rivals = if sql::will_run_job(request) {
+            Some(packet.push(locks::highest_rival_token_sql(request)))
         } else {
             None
         };
@@ -157,10 +161,10 @@ impl PostgresStore {
         mut grant: Grant,
         highest: Token,
     ) -> Result<Acquired> {
-        let mut statements = vec![locks::await_fences(request)];
+        let mut statements = vec![locks::await_fences_sql(request)];
         let is_overtaken = highest >= grant.token;
         if is_overtaken {
-            statements.push(locks::raise_token(&grant));
+            statements.push(locks::raise_token_sql(&grant));
         } else {
             statements.push(UNFLUSHED.to_owned());
         }
@@ -170,7 +174,7 @@ impl PostgresStore {
             // A fence has outlasted the call, so undo the grant. The attempt then fails as if the
             // fence were in its own slot, and a waiter goes on waiting.
             Err(error @ StoreError::Transient(_)) => {
-                let vacate = locks::vacate(&SQL.matches_grant(&grant));
+                let vacate = locks::vacate_sql(&SQL.matches_grant_sql(&grant));
                 self.client.ask(vacate).map_err(sql::error_after_grant)?;
                 self.client.dialer.is_holding = false;
                 return Err(error);
@@ -211,26 +215,28 @@ impl PostgresStore {
 
         // Update the key's row last, so that it is not locked during a wait for the history table.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
-        let vacate = locks::vacate(&SQL.is_freed_by(grant, end));
+        let vacate = locks::vacate_sql(&SQL.is_freed_by_sql(grant, end));
         let vacated = match last {
             Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, vacate),
             None => packet.push(vacate),
         };
         let closed = match (end, last) {
-            (End::Finished { succeeded }, None) => packet.push(SQL.close_lease(grant, succeeded)),
+            (End::Finished { succeeded }, None) => {
+                packet.push(SQL.end_lease_keeping_row_sql(grant, succeeded))
+            }
             _ => vacated,
         };
 
-        let woken = queue::wake(&grant.key, &mut packet);
+        let woken = queue::push_commit_and_wake(&grant.key, &mut packet);
         // A client that gives back an unusable lease stays in the queue.
         let left = match end {
-            End::Finished { .. } => self.queue.leave(&grant.key, &mut packet),
+            End::Finished { .. } => self.queue.push_waiter_removal(&grant.key, &mut packet),
             End::Dropped => None,
         };
 
         let exchange = self.client.exchange(&packet);
-        queue::wake_locally(exchange.get(woken));
-        self.note_left(&exchange, left);
+        queue::wake_local_waiters(exchange.get(woken));
+        self.note_left_queue(&exchange, left);
 
         let hit_short_timeout =
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
@@ -258,11 +264,11 @@ impl PostgresStore {
         self.state.has_found_history_full |= code.as_deref() == Some(DISK_FULL);
     }
 
-    /// Handles the result of [`PostgresQueue::leave`]. After a failure, the lease's next call repeats it.
-    fn note_left(&mut self, exchange: &Exchange, left: Option<Handle>) {
+    /// Handles the result of [`PostgresQueue::push_waiter_removal`]. After a failure, the lease's next call repeats it.
+    fn note_left_queue(&mut self, exchange: &Exchange, left: Option<Handle>) {
         if let Some(woken) = left.and_then(|statement| exchange.get(statement)) {
             self.queue.shown_as = None;
-            queue::wake_locally(Some(woken));
+            queue::wake_local_waiters(Some(woken));
         }
     }
 
@@ -284,7 +290,7 @@ impl PostgresStore {
         };
 
         let mut queries = vec![SHORT_LOCK_TIMEOUT.to_owned()];
-        queries.extend(SQL.select_oldest(&latest.grant.key, keep));
+        queries.extend(SQL.oldest_entries_queries(&latest.grant.key, keep));
         let old = self.client.select(&queries, |row| row.entry())?;
         self.client.trim(old, latest, self.state.retention)
     }
@@ -298,7 +304,7 @@ impl Locks for PostgresStore {
 
         self.locked_by = None;
         if !session_lock::take(&mut self.client, &request.key, request.slot, request.ttl)? {
-            self.queue.note_request(request);
+            self.queue.note_request_and_build_yield_sql(request);
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::show_as_held(rows, request.slot)));
         }
@@ -320,23 +326,25 @@ impl Locks for PostgresStore {
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let key = &grant.key;
         let mut packet = Packet::default();
-        let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
+        let renewal = packet.push(SQL.renew_sql(grant, ttl, revive));
+        let rows = packet.push(ReconnectingClient::select_locks_sql(
+            &SQL.matches_keys_sql([key]),
+        ));
         // A writer that renews its intent is still waiting.
         let left = if grant.slot == INTENT_SLOT {
             None
         } else {
-            self.queue.leave(key, &mut packet)
+            self.queue.push_waiter_removal(key, &mut packet)
         };
         let recorded = if let Some(entry) = &self.state.predecessor {
             begin_housekeeping(&mut packet);
-            Some(packet.push(history::insert_entry(entry)))
+            Some(packet.push(history::insert_entry_sql(entry)))
         } else {
             None
         };
 
         let exchange = self.client.exchange(&packet);
-        self.note_left(&exchange, left);
+        self.note_left_queue(&exchange, left);
         let is_hopeless = exchange
             .error
             .as_ref()
@@ -377,33 +385,35 @@ impl Locks for PostgresStore {
         }
 
         let mut packet = Packet::default();
-        let vacated = packet.push(locks::vacate(&SQL.matches_owners(key, owners)));
+        let vacated = packet.push(locks::vacate_sql(&SQL.matches_owners_sql(key, owners)));
         let left = match &self.queue.shown_as {
-            Some(waiter) if owners.contains(waiter) => self.queue.leave(key, &mut packet),
+            Some(waiter) if owners.contains(waiter) => {
+                self.queue.push_waiter_removal(key, &mut packet)
+            }
             _ => None,
         };
         let woken = match left {
             // `leave` wakes the next waiters itself.
             Some(_) => None,
-            None => Some(queue::wake(key, &mut packet)),
+            None => Some(queue::push_commit_and_wake(key, &mut packet)),
         };
 
         let exchange = self.client.exchange(&packet);
-        queue::wake_locally(woken.and_then(|statement| exchange.get(statement)));
-        self.note_left(&exchange, left);
+        queue::wake_local_waiters(woken.and_then(|statement| exchange.get(statement)));
+        self.note_left_queue(&exchange, left);
         exchange.answer(left.unwrap_or(vacated)).map(drop)
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let query = ReconnectingClient::select_locks(&SQL.matches_keys(key));
+        let query = ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql(key));
         read_holders(&self.client.ask(query)?)
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
         self.client.dialer.peek_deadline = Some(deadline);
-        let answer = self
-            .client
-            .ask(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
+        let answer = self.client.ask(ReconnectingClient::select_locks_sql(
+            &SQL.matches_keys_sql([key]),
+        ));
         self.client.dialer.peek_deadline = None;
         read_holders(&answer.ok()?).ok()
     }
@@ -414,19 +424,19 @@ impl Locks for PostgresStore {
 
     fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
         self.client
-            .ask(locks::block(key, duration, claimant))
+            .ask(locks::block_sql(key, duration, claimant))
             .map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let delete_any = SQL.delete_locks(&SQL.matches_slot(key, BLOCK_SLOT));
+        let delete_any = SQL.delete_locks_sql(&SQL.matches_slot_sql(key, BLOCK_SLOT));
         let mut packet = Packet::default();
         let in_force = packet.push(format!("{delete_any} AND expire_at>{NOW}"));
         packet.push(delete_any);
-        let woken = queue::wake(key, &mut packet);
+        let woken = queue::push_commit_and_wake(key, &mut packet);
 
         let exchange = self.client.exchange(&packet);
-        queue::wake_locally(exchange.get(woken));
+        queue::wake_local_waiters(exchange.get(woken));
         Ok(exchange.answer(in_force)?.affected > 0)
     }
 }
@@ -466,7 +476,7 @@ impl QueueStore for PostgresStore {
 impl Admin for PostgresStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         // Sweep the lock table last, so that its rows are not locked during the other statements.
-        let statements = [&SQL.sweep(keep)[..], &locks::sweep()].concat();
+        let statements = [&SQL.sweep_statements(keep)[..], &locks::sweep_statements()].concat();
         let answers = self.client.exchange_all(&statements)?;
 
         let counts: Vec<_> = answers.iter().map(|answer| answer.affected).collect();
@@ -480,7 +490,7 @@ impl Admin for PostgresStore {
             let mut insertions = Vec::new();
             for row in &swept.expired {
                 let entry = Entry::reported_by_others(row, Ending::Expired, None);
-                insertions.push(history::insert_entry(&entry));
+                insertions.push(history::insert_entry_sql(&entry));
             }
             self.client.exchange_all(&insertions)?;
         }
@@ -522,7 +532,7 @@ impl Admin for PostgresStore {
 impl Drop for PostgresStore {
     /// After `dblock acquire`, this client neither rests nor renews nor releases.
     fn drop(&mut self) {
-        self.record_predecessor();
+        self.record_replaced_lease_end();
     }
 }
 
@@ -532,7 +542,7 @@ impl Link for PostgresStore {
     }
 
     fn rest(&mut self) {
-        self.record_predecessor();
+        self.record_replaced_lease_end();
         if !self.client.database.locks_session {
             self.client.disconnect_if_crowded();
         }
@@ -543,7 +553,7 @@ impl Link for PostgresStore {
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.client.dialer.take_connected()
+        self.client.dialer.take_connection_report()
     }
 
     fn needs_disconnect(&self) -> bool {
@@ -578,16 +588,16 @@ impl SqlStore for PostgresStore {
         self.has_history
     }
 
-    fn insert_entry(&self, entry: &Entry) -> String {
-        history::insert_entry(entry)
+    fn insert_entry_sql(&self, entry: &Entry) -> String {
+        history::insert_entry_sql(entry)
     }
 
-    fn select_keys(after: Option<&Key>, limit: u32) -> String {
-        history::select_keys(after, limit)
+    fn select_keys_sql(after: Option<&Key>, limit: u32) -> String {
+        history::select_keys_sql(after, limit)
     }
 
-    fn mark_for_trimming() -> String {
-        schema::enable_trimming()
+    fn enable_trimming_sql() -> String {
+        schema::enable_trimming_sql()
     }
 
     const LOGS_ERRORS: bool = true;
@@ -613,10 +623,10 @@ impl SqlStore for PostgresStore {
         if self.has_history {
             if let Some(entry) = entry {
                 let context = last.and_then(|last| last.context);
-                entries.push(history::insert_entry_with_context(entry, context));
+                entries.push(history::insert_entry_with_context_sql(entry, context));
             }
             if let Some(predecessor) = &self.state.predecessor {
-                entries.push(history::insert_entry(predecessor));
+                entries.push(history::insert_entry_sql(predecessor));
             }
         }
 

@@ -3,7 +3,7 @@
 use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
 use crate::store::net::{
     UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode, split_checked,
-    unknown_parameter,
+    unknown_parameter_message,
 };
 use crate::store::{Secret, UrlError, UrlFields};
 use crate::url::{UrlParts, normalise_parameter_name};
@@ -66,7 +66,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             (name, _) if IGNORED.split(' ').any(|ignored| ignored == name) => {}
             (name, _) if COMMON.split(' ').any(|common| common == name) => others.push(pair),
             _ => {
-                let unknown = unknown_parameter(query, number);
+                let unknown = unknown_parameter_message(query, number);
                 return Err(format!("{unknown}; see POSTGRESQL in 'man dblock'"));
             }
         }

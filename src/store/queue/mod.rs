@@ -149,9 +149,9 @@ impl Queue {
         let longest = timers::look_interval(view, demand).min(limit);
         let sleep = match last.verdict {
             _ if has_paused => Duration::ZERO,
-            Verdict::Defer(time_left) => {
-                longest.min(timers::deferring_interval(view)).min(time_left)
-            }
+            Verdict::Defer(time_left) => longest
+                .min(timers::interval_while_yielding(view))
+                .min(time_left),
             Verdict::Sleep | Verdict::Try { .. } => longest,
         };
 

@@ -73,7 +73,8 @@ impl Rivals {
         let mut living = Vec::new();
         let mut overtaken = Vec::new();
         for (place, (waiter, before)) in seen.into_iter().enumerate() {
-            let rival = match before.filter(|rival| earlier.had_its_chance(rival, waiter, &vacancy))
+            let rival = match before
+                .filter(|rival| earlier.had_free_slot_since_last_look(rival, waiter, &vacancy))
             {
                 Some(rival) => rival.updated(waiter, patience, now),
                 None => Rival::new(waiter, now + patience.for_first_sign),
@@ -108,7 +109,12 @@ impl Rivals {
     /// `self` must be the previous look's state, *after* [`Self::decide`] has removed from `by_id`
     /// everyone who is still a rival. This method takes all who remain there for waiters that have
     /// left. Called before that removal, it would count those who still wait as having used a slot.
-    fn had_its_chance(&self, rival: &Rival, waiter: &WaiterAhead, vacancy: &Vacancy) -> bool {
+    fn had_free_slot_since_last_look(
+        &self,
+        rival: &Rival,
+        waiter: &WaiterAhead,
+        vacancy: &Vacancy,
+    ) -> bool {
         let gone = self
             .by_id
             .iter()

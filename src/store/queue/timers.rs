@@ -70,7 +70,7 @@ pub(super) struct Patience {
 /// Returns the patience of a waiter. It goes by the place and not by the waiter's own sleep, which
 /// its demand may have shortened.
 pub(super) fn patience(view: &QueueView, demand: Demand) -> Patience {
-    let mut longest_sleep = deferring_interval(view);
+    let mut longest_sleep = interval_while_yielding(view);
     // In a mixed queue, the first waiter for a slot may be far back, where nothing wakes it. It
     // notices the slot after one pause, and renews after a second one. Pauses vary by a quarter.
     if let Wake::Polls(pause) = view.wake
@@ -81,7 +81,7 @@ pub(super) fn patience(view: &QueueView, demand: Demand) -> Patience {
 
     Patience {
         for_first_sign: longest_sleep + MARGIN,
-        for_next_sign: deferring_interval(view) + MARGIN,
+        for_next_sign: interval_while_yielding(view) + MARGIN,
     }
 }
 
@@ -91,12 +91,12 @@ pub(super) fn look_interval(view: &QueueView, demand: Demand) -> Duration {
         // Its pause is a matter of `poll_interval`.
         _ if view.is_far => return LONG_SLEEP,
         Pace::Back => LONG_SLEEP,
-        Pace::ByPlace | Pace::Front => deferring_interval(view),
+        Pace::ByPlace | Pace::Front => interval_while_yielding(view),
     };
 
     // A release wakes the first waiter of the key, and not the first that can use the slot.
     if demand.slot().is_some() && !view.ahead.is_empty() {
-        sleep_for_place(view).min(2 * SECOND)
+        sleep_duration_for_place(view).min(2 * SECOND)
     } else if view.has_other_demand_than(demand) {
         usual.min(SHORT_SLEEP)
     } else {
@@ -106,17 +106,17 @@ pub(super) fn look_interval(view: &QueueView, demand: Demand) -> Duration {
 
 /// Returns the longest sleep of a waiter that leaves a free slot to its rivals. In a long queue,
 /// faster looks would overload the server just when it has to grant.
-pub(super) fn deferring_interval(view: &QueueView) -> Duration {
+pub(super) fn interval_while_yielding(view: &QueueView) -> Duration {
     match view.pace {
         _ if view.is_far => SHORT_SLEEP,
         Pace::ByPlace if view.ahead.is_empty() => 2 * SECOND,
-        Pace::ByPlace => sleep_for_place(view),
+        Pace::ByPlace => sleep_duration_for_place(view),
         Pace::Front if view.ahead.is_empty() => 3 * SECOND,
         Pace::Front | Pace::Back => SHORT_SLEEP,
     }
 }
 
-fn sleep_for_place(view: &QueueView) -> Duration {
+fn sleep_duration_for_place(view: &QueueView) -> Duration {
     Duration::from_millis(400)
         .mul_f64((view.ahead.len() as f64).sqrt())
         .clamp(SECOND, HEARTBEAT)

@@ -45,7 +45,7 @@ pub(super) fn log_in(
     let server = dial.server;
     let mut stream = dial.open()?;
     let answers = exchange(&mut stream, &login_commands(server, options))
-        .map_err(|error| login_failure(error::unanswered_login(server, &error)))?;
+        .map_err(|error| login_failure(error::unanswered_login_error(server, &error)))?;
     let info = match answers.last() {
         Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
         _ => "".into(),

@@ -56,7 +56,7 @@ fn known_refusal(subject: &impl Display, error: &ServerError) -> Option<StoreErr
 }
 
 /// Returns the error for a message from the server.
-pub(super) fn from_refusal(server: &impl Display, error: &ServerError) -> StoreError {
+pub(super) fn refusal_error(server: &impl Display, error: &ServerError) -> StoreError {
     let text = error.details().unwrap_or(error.code());
     let unknown = format!("{server} reports an unknown error, {text:?}: see its log");
     known_refusal(server, error).unwrap_or(Unavailable(unknown))
@@ -70,7 +70,7 @@ pub(super) fn login_error(server: &impl Display, error: &ServerError) -> StoreEr
 }
 
 /// Returns the error for a peer that takes a connection, and does not answer the login.
-pub(super) fn unanswered_login(server: &Server, error: &io::Error) -> StoreError {
+pub(super) fn unanswered_login_error(server: &Server, error: &io::Error) -> StoreError {
     let advice = if server.tls.is_required() {
         "check the port, and write redis:// if it has no TLS"
     } else {
@@ -108,7 +108,7 @@ mod tests {
             "ERR Error running script (call to f_1): @user_script:7: @user_script: 7: -READONLY \
              You can't write against a read only replica.",
         ] {
-            let error = from_refusal(&"h", &message(text));
+            let error = refusal_error(&"h", &message(text));
             assert!(matches!(error, StoreError::ReadOnly(_)), "{error:?}");
         }
     }

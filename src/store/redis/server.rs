@@ -82,7 +82,7 @@ impl RedisBackend {
 
         for (place, answer) in answers.iter().enumerate() {
             if let Value::ServerError(error) = answer {
-                let error = error::from_refusal(&self.dialer.server, error);
+                let error = error::refusal_error(&self.dialer.server, error);
                 // A server that became a replica stays one for a while.
                 if let StoreError::ReadOnly(_) = error {
                     self.open = None;
@@ -147,7 +147,7 @@ impl RedisBackend {
         }
 
         self.open = None;
-        self.dialer.leave_host();
+        self.dialer.move_to_next_host();
         let server = &self.dialer.server;
         Err(StoreError::Unavailable(format!(
             "{count} of {needed} replicas of {server} have confirmed {what}: see 'dblock doctor'"
@@ -155,7 +155,7 @@ impl RedisBackend {
     }
 
     /// Reads a key again, and returns whether the server answers and is not closed to grants.
-    fn is_still_open(&mut self, snapshot: &Snapshot) -> bool {
+    fn still_accepts_grants(&mut self, snapshot: &Snapshot) -> bool {
         self.change(snapshot, &[])
             .is_ok_and(|(_, latest)| latest.closed.is_zero())
     }
@@ -242,7 +242,8 @@ impl KvBackend for RedisBackend {
             self.check_confirmations(answers.next(), "the lease")?;
 
             // The script has not seen a replica that joined during the wait.
-            if changes.iter().any(CellChange::grants) && !self.is_still_open(snapshot) {
+            if changes.iter().any(CellChange::grants_lease) && !self.still_accepts_grants(snapshot)
+            {
                 let server = &self.dialer.server;
                 let text = format!("{server} changed while granting the lock: try again");
                 return Err(StoreError::Unavailable(text));

@@ -123,7 +123,7 @@ impl Connection {
     }
 
     /// Runs a call on a key's rows as this version sees them.
-    fn without_unknown<T>(
+    fn with_unknown_records_hidden<T>(
         &self,
         key: &Key,
         rows: &mut Rows,
@@ -191,7 +191,7 @@ impl Locks for Connection {
             let now = tables.memory.now;
             let rows = tables.memory.keys.entry(grant.key.clone()).or_default();
             let release = |rows: &mut Rows| crate::schedule::release(rows, grant, end, entry, now);
-            Ok(self.without_unknown(&grant.key, rows, release))
+            Ok(self.with_unknown_records_hidden(&grant.key, rows, release))
         })
     }
 
@@ -275,7 +275,7 @@ impl Records for Connection {
             )
         };
         let mut rows = before.clone();
-        let answer = self.without_unknown(key, &mut rows, |rows| rule(rows, now));
+        let answer = self.with_unknown_records_hidden(key, &mut rows, |rows| rule(rows, now));
         // A rule that changes nothing is only a read.
         if rows != before {
             self.write_tables(|tables| Ok(tables.memory.keys.insert(key.clone(), rows)))?;

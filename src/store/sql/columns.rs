@@ -26,7 +26,7 @@ pub(crate) trait Columns {
     fn datum(&self, name: &str) -> Option<Datum<'_>>;
 
     /// Returns the error for a column that is missing or cannot be read.
-    fn invalid(&self, name: &str) -> StoreError {
+    fn invalid_column_error(&self, name: &str) -> StoreError {
         StoreError::Schema(match self.datum(name) {
             Some(_) => format!("a row has an invalid value in the column {name}"),
             None => format!("a row has no column {name}: {RUN_INIT}"),
@@ -46,7 +46,7 @@ impl dyn Columns + '_ {
 
         match wide.map(T::try_from) {
             Some(Ok(number)) => Ok(Some(number)),
-            Some(Err(_)) | None => Err(self.invalid(name)),
+            Some(Err(_)) | None => Err(self.invalid_column_error(name)),
         }
     }
 
@@ -54,17 +54,18 @@ impl dyn Columns + '_ {
         match self.datum(name) {
             None | Some(Datum::Null) => Ok(None),
             Some(Datum::Text(text)) => Ok(Some(text.to_owned())),
-            Some(_) => Err(self.invalid(name)),
+            Some(_) => Err(self.invalid_column_error(name)),
         }
     }
 
     pub(crate) fn number<T: TryFrom<i128>>(&self, name: &str) -> Result<T> {
         self.optional_number(name)?
-            .ok_or_else(|| self.invalid(name))
+            .ok_or_else(|| self.invalid_column_error(name))
     }
 
     pub(crate) fn text(&self, name: &str) -> Result<String> {
-        self.optional_text(name)?.ok_or_else(|| self.invalid(name))
+        self.optional_text(name)?
+            .ok_or_else(|| self.invalid_column_error(name))
     }
 
     /// Reads a number that should not be negative. A negative one counts as zero.
@@ -165,7 +166,7 @@ fn unsigned(number: i128) -> u64 {
     number.try_into().unwrap_or(0)
 }
 
-fn nullable(value: Option<impl ToString>) -> String {
+fn value_or_null_sql(value: Option<impl ToString>) -> String {
     match value {
         Some(value) => value.to_string(),
         None => "NULL".to_owned(),
@@ -221,18 +222,21 @@ impl Dialect {
             &request.claimant,
         );
         row.extend([
-            ("expire_at", self.deadline(self.clock, request.ttl.get())),
+            (
+                "expire_at",
+                self.deadline_sql(self.clock, request.ttl.get()),
+            ),
             ("ttl_ms", self.millis(request.ttl.get())),
             ("slots", terms.slots.to_string()),
             ("delay_ms", self.millis(terms.lock_delay)),
-            ("keep_until", self.deadline(self.clock, terms.at_least)),
-            ("done_until", self.deadline(self.now, once_per)),
+            ("keep_until", self.deadline_sql(self.clock, terms.at_least)),
+            ("done_until", self.deadline_sql(self.now, once_per)),
         ]);
         row
     }
 
     /// Returns the time `length` after `start`. A length of zero gives 0, which has always passed.
-    fn deadline(&self, start: &str, duration: Duration) -> String {
+    fn deadline_sql(&self, start: &str, duration: Duration) -> String {
         if duration.is_zero() {
             "0".to_owned()
         } else {
@@ -254,7 +258,7 @@ impl Dialect {
             ("renewals", self.number(row.renewals)),
             ("revoked_by", self.optional_literal(by)),
             ("revoke_reason", self.optional_literal(reason)),
-            ("acquired_at", nullable(row.acquired_at)),
+            ("acquired_at", value_or_null_sql(row.acquired_at)),
             ("expire_at", row.expires_at.to_string()),
             ("delay_ms", row.delay.to_string()),
             ("keep_until", row.keep_until.to_string()),
@@ -267,20 +271,23 @@ impl Dialect {
         let waited = entry.waited.map(|waited| self.millis(waited));
         let acquired_at = match entry.acquired_at {
             Some(at) => at.to_string(),
-            None => self.ago(entry.held),
+            None => self.time_ago_sql(entry.held),
         };
         let ended_at = match entry.ended_at {
             Some(at) => at.to_string(),
-            None => self.ago(Duration::ZERO),
+            None => self.time_ago_sql(Duration::ZERO),
         };
 
         let mut columns = self.grant_columns(&entry.grant, entry.kind, &entry.claimant);
         columns.extend([
             ("outcome", self.text_literal(entry.ending.as_str())),
-            ("status", nullable(entry.status)),
-            ("signal_no", nullable(entry.signal.filter(|no| *no >= 0))),
+            ("status", value_or_null_sql(entry.status)),
+            (
+                "signal_no",
+                value_or_null_sql(entry.signal.filter(|no| *no >= 0)),
+            ),
             ("reason", self.optional_literal(entry.reason.as_deref())),
-            ("waited_ms", nullable(waited)),
+            ("waited_ms", value_or_null_sql(waited)),
             ("held_ms", self.millis(entry.held)),
             ("renewals", self.number(entry.renewals)),
             ("acquired_at", acquired_at),

@@ -37,7 +37,7 @@ pub(crate) struct Dialect {
 pub(crate) type Assignment = (&'static str, String);
 
 /// Narrows a condition to these slots, unless there are none.
-pub(crate) fn and_in_slots(slots: &[u16]) -> String {
+pub(crate) fn and_in_slots_sql(slots: &[u16]) -> String {
     if slots.is_empty() {
         return String::new();
     }
@@ -65,7 +65,7 @@ pub(crate) fn set_list(row: &[Assignment]) -> String {
 }
 
 /// Returns whether a byte in a literal means the same in every mode and character set of a server.
-fn is_plain(byte: u8) -> bool {
+fn is_plain_literal_byte(byte: u8) -> bool {
     matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\'
 }
 
@@ -77,7 +77,7 @@ impl Dialect {
     /// Returns a text as a literal: verbatim if all its bytes are plain, and in hexadecimal digits
     /// otherwise.
     pub(crate) fn text_literal(&self, value: &str) -> String {
-        if value.bytes().all(is_plain) {
+        if value.bytes().all(is_plain_literal_byte) {
             format!("'{value}'")
         } else {
             let digits = join(value.bytes().map(|byte| format!("{byte:02x}")), "");
@@ -101,7 +101,7 @@ impl Dialect {
     }
 
     /// Returns the time of day `length` ago.
-    pub(crate) fn ago(&self, duration: Duration) -> String {
+    pub(crate) fn time_ago_sql(&self, duration: Duration) -> String {
         format!("{}-{}", self.now, self.millis(duration))
     }
 
@@ -110,7 +110,7 @@ impl Dialect {
     }
 
     /// Matches the rows of these keys, or of all keys if there are none.
-    pub(crate) fn matches_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> String {
+    pub(crate) fn matches_keys_sql<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> String {
         let literals: Vec<_> = keys
             .into_iter()
             .map(|key| self.text_literal(key.as_str()))
@@ -122,28 +122,28 @@ impl Dialect {
         }
     }
 
-    pub(crate) fn matches_slot(&self, key: &Key, slot: u16) -> String {
-        format!("{} AND slot={slot}", self.matches_keys([key]))
+    pub(crate) fn matches_slot_sql(&self, key: &Key, slot: u16) -> String {
+        format!("{} AND slot={slot}", self.matches_keys_sql([key]))
     }
 
     /// Matches the rows that these attempts may have left under the key.
-    pub(crate) fn matches_owners(&self, key: &Key, ids: &[Owner]) -> String {
-        let key = self.matches_keys([key]);
+    pub(crate) fn matches_owners_sql(&self, key: &Key, ids: &[Owner]) -> String {
+        let key = self.matches_keys_sql([key]);
         let ids = self.owner_list(ids);
         format!("{key} AND owner_id IN ({ids})")
     }
 
     /// Matches the schedule state and the service of a key, or of all keys.
-    pub(crate) fn matches_declarations(&self, key: Option<&Key>) -> String {
+    pub(crate) fn matches_declarations_sql(&self, key: Option<&Key>) -> String {
         let slots = join(schedule_slots().map(|slot| slot.to_string()), ",");
         format!(
             "slot IN ({slots},{SERVICE_SLOT}) AND {}",
-            self.matches_keys(key)
+            self.matches_keys_sql(key)
         )
     }
 
     /// Matches the history entries of a host.
-    pub(super) fn matches_host(&self, name: &str, how: HostMatch) -> String {
+    pub(super) fn matches_host_sql(&self, name: &str, how: HostMatch) -> String {
         let label = name.split('.').next().unwrap_or_default().to_lowercase();
         match how {
             HostMatch::Exact => format!("host={}", self.text_literal(name)),
@@ -159,7 +159,7 @@ impl Dialect {
     }
 
     /// Matches a row that has the same note as this one.
-    pub(crate) fn has_note_of(&self, row: &Row) -> String {
+    pub(crate) fn has_same_note_sql(&self, row: &Row) -> String {
         match &row.claimant.note {
             Some(note) => format!("note={}", self.text_literal(note)),
             None => "note IS NULL".to_owned(),
@@ -167,19 +167,19 @@ impl Dialect {
     }
 
     /// Matches the history entry of a grant by its primary key.
-    pub(super) fn matches_entry(&self, grant: &Grant) -> String {
+    pub(super) fn matches_entry_sql(&self, grant: &Grant) -> String {
         let owner = self.text_literal(grant.owner.as_str());
         format!("owner_id={owner} AND token={}", grant.token)
     }
 
     /// Matches the row of a grant in the lock table.
-    pub(crate) fn matches_grant(&self, grant: &Grant) -> String {
-        let slot = self.matches_slot(&grant.key, grant.slot);
-        format!("{slot} AND {}", self.matches_entry(grant))
+    pub(crate) fn matches_grant_sql(&self, grant: &Grant) -> String {
+        let slot = self.matches_slot_sql(&grant.key, grant.slot);
+        format!("{slot} AND {}", self.matches_entry_sql(grant))
     }
 
     /// Inserts a row, or applies `changes` to the one with the same `unique` columns.
-    pub(crate) fn upsert(
+    pub(crate) fn upsert_sql(
         &self,
         table: &str,
         unique: &str,

@@ -33,20 +33,20 @@ mod upgrade;
 
 pub(super) use super::error::Result;
 pub(super) use columns::{Columns, Datum};
-pub(super) use dialect::{Assignment, Dialect, and_in_slots, into_clause, join};
+pub(super) use dialect::{Assignment, Dialect, and_in_slots_sql, into_clause, join};
 pub(super) use optional_columns::OptionalColumn;
 #[cfg(test)]
 pub(super) use optional_columns::assert_ends_with_optional_columns;
 pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
     LockTable, OnSuccessRow, acquire, age_to_trim, contest_if_rival_locked, error_after_grant,
-    is_for_a_job, judge_renewal, read_holders, read_row, show_as_held, split_statements,
+    judge_renewal, read_holders, read_row, show_as_held, split_statements, will_run_job,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use state::SqlState;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use store::{LastRecords, SqlStore};
-pub(super) use tables::{Tables, matches_ends, page_from_rows, sort_direction};
+pub(super) use tables::{Tables, matches_ends_sql, page_from_rows, sort_direction};
 pub(super) use upgrade::{
     ASK_TO_CORRECT, Addition, BEFORE_GRANTS, IF_NOT_ALLOWED_TO_CREATE, administrator_advice,
     incomplete_schema_finding, partly_checked_finding, schema_finding,

@@ -45,7 +45,7 @@ pub(crate) struct OptionalColumn {
 /// What a column holds, and when a statement names it.
 #[derive(Debug)]
 enum Content {
-    /// The job's output, which has a statement of its own: [`Dialect::keep_output`].
+    /// The job's output, which has a statement of its own: [`Dialect::keep_output_sql`].
     Output,
     /// A text that is written with every context, as NULL if need be. A table without these
     /// columns, from before version 0.2.1, gets no context at all.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::columns::Columns;
-use super::dialect::{Assignment, and_in_slots};
+use super::dialect::{Assignment, and_in_slots_sql};
 use super::packet::{Packet, SqlClient, StatementResult};
 use super::tables::{Tables, page_from_rows};
 use crate::lock::rules::Rows;
@@ -24,20 +24,20 @@ pub(crate) trait LockTable: Tables + SqlClient {
     const BEGIN_AND_COMMIT: Option<[&str; 2]>;
 
     /// Returns whether writes that could each commit by themselves may share a transaction.
-    fn can_combine(&self) -> bool;
+    fn can_combine_writes(&self) -> bool;
 
     /// Returns a condition that holds if the packet's last statement has succeeded in writing `row`.
-    fn was_written(row: &Row, packet: &mut Packet) -> String;
+    fn was_written_sql(row: &Row, packet: &mut Packet) -> String;
 
-    /// Selects rows for [`read_as`], without locking any.
-    fn select_locks(which: &str) -> String;
+    /// Selects rows for [`read_rows_as`], without locking any.
+    fn select_locks_sql(which: &str) -> String;
 
     /// Returns the statement that inserts a row unless the slot has one.
-    fn insert_once(row: Vec<Assignment>) -> String;
+    fn insert_if_absent_sql(row: Vec<Assignment>) -> String;
 
     fn read_key(&mut self, key: &Key, slots: &[u16]) -> Result<KeyRows> {
-        let which = Self::SQL.matches_keys([key]) + &and_in_slots(slots);
-        let found = self.ask(Self::select_locks(&which))?;
+        let which = Self::SQL.matches_keys_sql([key]) + &and_in_slots_sql(slots);
+        let found = self.ask(Self::select_locks_sql(&which))?;
         if let Some(rows) = KeyRows::read(&found)? {
             return Ok(rows);
         }
@@ -50,11 +50,11 @@ pub(crate) trait LockTable: Tables + SqlClient {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        Ok(self.execute(&Self::SQL.revoke(grant, revocation))? > 0)
+        Ok(self.execute(&Self::SQL.revoke_sql(grant, revocation))? > 0)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let select = Self::select_locks(&Self::SQL.is_lease_after(after));
+        let select = Self::select_locks_sql(&Self::SQL.is_lease_after_sql(after));
         let rows = self.select(&[format!("{select} LIMIT {limit}")], read_row)?;
         Ok(page_from_rows(rows, limit))
     }
@@ -104,7 +104,7 @@ pub(crate) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
 }
 
 /// Reads the rows that `view` accepts.
-pub(crate) fn read_as<T>(
+pub(crate) fn read_rows_as<T>(
     result: &StatementResult,
     view: fn(Row, Now) -> Option<T>,
 ) -> Result<Vec<T>> {
@@ -117,7 +117,7 @@ pub(crate) fn read_as<T>(
 }
 
 pub(crate) fn read_holders(result: &StatementResult) -> Result<Vec<Holder>> {
-    read_as(result, Row::holder)
+    read_rows_as(result, Row::holder)
 }
 
 /// Judges a renewal by whether it `extended` a row, and by the key's rows after it.
@@ -197,7 +197,7 @@ pub(crate) fn acquire(
 
 /// Returns whether a job is to run in the requested slot. Other requests only clear an expired lease
 /// or declare an intent.
-pub(crate) fn is_for_a_job(request: &Request) -> bool {
+pub(crate) fn will_run_job(request: &Request) -> bool {
     request.terms.slot_range().contains(&request.slot)
 }
 
@@ -217,7 +217,7 @@ pub(crate) fn contest_if_rival_locked(
     let Acquired::Granted(grant) = &answer else {
         return Ok(answer);
     };
-    if is_for_a_job(request) && is_locked(rivals).map_err(error_after_grant)? {
+    if will_run_job(request) && is_locked(rivals).map_err(error_after_grant)? {
         return Ok(Acquired::Contested(grant.clone(), Vec::new()));
     }
     Ok(answer)

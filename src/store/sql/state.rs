@@ -3,7 +3,7 @@
 use std::mem;
 
 use super::packet::{Exchange, Handle, StatementResult};
-use super::server::{KeyRows, read_as, read_holders, read_row};
+use super::server::{KeyRows, read_holders, read_row, read_rows_as};
 use crate::lock::{Ending, Entry, Grant, Row};
 use crate::store::Retention;
 
@@ -30,16 +30,16 @@ impl SqlState {
     ) {
         let rows = exchange.get(rows);
         let rows_at_grant = rows.and_then(|rows| KeyRows::read(rows).ok().flatten());
-        self.decision.expect_with_rows(rows_at_grant);
+        self.decision.mark_pending(rows_at_grant);
 
-        let may_have_schedule = match rows.map(|rows| read_as(rows, Row::as_schedule)) {
+        let may_have_schedule = match rows.map(|rows| read_rows_as(rows, Row::as_schedule)) {
             Some(Ok(schedules)) => !schedules.is_empty(),
             Some(Err(_)) | None => true,
         };
         self.run.begin(may_have_schedule);
 
         if let Some(expired) = expired.and_then(|handle| exchange.get(handle))
-            && let Some(entry) = ended_by_takeover(expired, rows)
+            && let Some(entry) = entry_for_expired_lease(expired, rows)
         {
             self.predecessor = Some(entry);
             self.has_tried_predecessor = false;
@@ -50,7 +50,10 @@ impl SqlState {
 /// Returns the history entry of the `expired` lease, if there is one. The entry is written later,
 /// but its end time must not be after the new grant in `rows`, or the history would show two
 /// holders.
-fn ended_by_takeover(expired: &StatementResult, rows: Option<&StatementResult>) -> Option<Entry> {
+fn entry_for_expired_lease(
+    expired: &StatementResult,
+    rows: Option<&StatementResult>,
+) -> Option<Entry> {
     let (expired_row, now) = expired.read(read_row).ok()?.pop()?;
     let predecessor = expired_row.holder(now)?;
 
@@ -80,7 +83,7 @@ pub(crate) struct DecidingRead {
 }
 
 impl DecidingRead {
-    fn expect_with_rows(&mut self, rows_at_grant: Option<KeyRows>) {
+    fn mark_pending(&mut self, rows_at_grant: Option<KeyRows>) {
         self.is_pending = true;
         self.rows_at_grant = rows_at_grant;
     }
@@ -135,7 +138,7 @@ impl RunRecords {
     }
 
     /// Returns whether the release may be tried together with the last records: once for each grant.
-    pub(super) fn take_combined_try(&mut self) -> bool {
+    pub(super) fn claim_combined_release_attempt(&mut self) -> bool {
         mem::take(&mut self.may_combine_release)
     }
 

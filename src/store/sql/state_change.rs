@@ -69,7 +69,7 @@ impl StateChange {
             let stored = before.get(&row.grant.slot);
             writes.push(Write {
                 row: row.clone(),
-                statement: write_state::<T>(row, stored),
+                statement: write_state_sql::<T>(row, stored),
                 is_insert: stored.is_none(),
             });
         }
@@ -101,14 +101,14 @@ impl StateChange {
                 None => packet.push(statement),
                 Some(_) => packet.push(format!("{statement} AND {condition}")),
             });
-            condition = T::was_written(row, packet);
+            condition = T::was_written_sql(row, packet);
         }
         (last, condition)
     }
 
     /// Writes the change. Returns `false` if another host has changed a row that was to be written.
     pub(super) fn store<T: LockTable + ?Sized>(&self, table: &mut T) -> Result<bool> {
-        if self.writes.len() > 1 && self.can_be_chained() && table.can_combine() {
+        if self.writes.len() > 1 && self.can_be_chained() && table.can_combine_writes() {
             return self.store_as_chain(table);
         }
 
@@ -118,7 +118,7 @@ impl StateChange {
             }
         }
         for grant in &self.removed {
-            table.execute(&T::SQL.delete_locks(&T::SQL.matches_grant(grant)))?;
+            table.execute(&T::SQL.delete_locks_sql(&T::SQL.matches_grant_sql(grant)))?;
         }
         Ok(true)
     }
@@ -150,7 +150,7 @@ impl StateChange {
 }
 
 /// Writes a state row, unless somebody has changed it since it was `before`.
-fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
+fn write_state_sql<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
     let sql = T::SQL;
     let mut values = sql.claimant_columns(&row.claimant);
     values.extend([
@@ -175,12 +175,12 @@ fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String
             ("slots", "0".to_owned()),
             ("kind", "'run'".to_owned()),
         ]);
-        return T::insert_once(values);
+        return T::insert_if_absent_sql(values);
     };
 
     let table = sql.table("lock");
     let changes = set_list(&values);
-    let which = sql.matches_grant(&before.grant);
-    let same_note = sql.has_note_of(before);
+    let which = sql.matches_grant_sql(&before.grant);
+    let same_note = sql.has_same_note_sql(before);
     format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::dialect::Assignment;
 use super::optional_columns::needs_extra_columns;
 use super::packet::{Handle, Packet, SqlClient, StatementResult};
-use super::server::{KeyRows, LockTable, age_to_trim, read_as, read_row};
+use super::server::{KeyRows, LockTable, age_to_trim, read_row, read_rows_as};
 use super::state::SqlState;
 use super::state_change::{StateChange, change_state};
 use super::tables::Tables;
@@ -45,7 +45,9 @@ impl LastRecords<'_> {
     ) -> Handle {
         let (_, is_written) = self.change.push_chain::<T>(packet);
         let ending = match end {
-            End::Finished { succeeded } if self.keeps_row => T::SQL.close_lease(grant, succeeded),
+            End::Finished { succeeded } if self.keeps_row => {
+                T::SQL.end_lease_keeping_row_sql(grant, succeeded)
+            }
             End::Finished { .. } | End::Dropped => freeing,
         };
         packet.push(format!("{ending} AND {is_written}"))
@@ -74,13 +76,13 @@ pub(in crate::store) trait SqlStore:
     fn writes_history(&self) -> bool;
 
     /// Returns the statement that records the end of a lease.
-    fn insert_entry(&self, entry: &Entry) -> String;
+    fn insert_entry_sql(&self, entry: &Entry) -> String;
 
     /// Returns the query for [`History::known_keys`].
-    fn select_keys(after: Option<&Key>, limit: u32) -> String;
+    fn select_keys_sql(after: Option<&Key>, limit: u32) -> String;
 
     /// Returns the statement for [`History::enable_trimming`].
-    fn mark_for_trimming() -> String;
+    fn enable_trimming_sql() -> String;
 
     /// A query that shows which columns of a [`RunContext`] the history has. The tables of an earlier
     /// version lack some. It waits for no lock.
@@ -120,7 +122,7 @@ pub(in crate::store) trait SqlStore:
     /// Records the end of the lease that the grant has replaced. The first renewal may be too late for
     /// `history --follow`, which looks only for recent ends. After a failure, the entry is left to the
     /// renewal and the release.
-    fn record_predecessor(&mut self) {
+    fn record_replaced_lease_end(&mut self) {
         let has_tried = std::mem::replace(&mut self.state().has_tried_predecessor, true);
         if has_tried {
             return;
@@ -129,7 +131,7 @@ pub(in crate::store) trait SqlStore:
             return;
         };
 
-        let insert = self.insert_entry(&entry);
+        let insert = self.insert_entry_sql(&entry);
         if self.client().ask(insert).is_ok() {
             self.state().predecessor = None;
         }
@@ -153,14 +155,14 @@ impl<S: SqlStore> Backend for S {
 
 impl<S: SqlStore> Records for S {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
-        let query = S::Client::select_locks(&S::Client::SQL.matches_declarations(key));
+        let query = S::Client::select_locks_sql(&S::Client::SQL.matches_declarations_sql(key));
         let answer = self.client().ask(query)?;
         Ok(Declarations::from_rows(answer.read(read_row)?))
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
-        let query = S::Client::select_locks(&S::Client::SQL.matches_keys([key]));
-        read_as(&self.client().ask(query)?, Mark::read)
+        let query = S::Client::select_locks_sql(&S::Client::SQL.matches_keys_sql([key]));
+        read_rows_as(&self.client().ask(query)?, Mark::read)
     }
 
     fn amend<T: Send>(
@@ -195,14 +197,15 @@ impl<S: SqlStore> Records for S {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool> {
         // After a failure, separate steps get the success recorded even if the rest keeps failing.
-        if !self.state().run.take_combined_try() || !self.client().can_combine() {
+        if !self.state().run.claim_combined_release_attempt() || !self.client().can_combine_writes()
+        {
             return Ok(false);
         }
 
         let grant = &entry.grant;
-        let of_key = S::Client::SQL.matches_keys([&grant.key]);
+        let of_key = S::Client::SQL.matches_keys_sql([&grant.key]);
         let mut packet = Packet::default();
-        let read = packet.push(S::Client::select_locks(&of_key));
+        let read = packet.push(S::Client::select_locks_sql(&of_key));
         let probe = if context.is_some() && self.writes_history() {
             Some(packet.push(S::CONTEXT_PROBE))
         } else {
@@ -266,7 +269,7 @@ impl<S: SqlStore> Records for S {
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let sql = S::Client::SQL;
         let deletions: Vec<_> = retired_slots()
-            .map(|slot| sql.delete_locks(&sql.matches_slot(key, slot)))
+            .map(|slot| sql.delete_locks_sql(&sql.matches_slot_sql(key, slot)))
             .collect();
         let results = self.client().exchange_all(&deletions)?;
         Ok(results.iter().any(|result| result.affected > 0))
@@ -276,7 +279,7 @@ impl<S: SqlStore> Records for S {
 impl<S: SqlStore> History for S {
     fn record(&mut self, entry: &Entry) -> Result<()> {
         if self.writes_history() {
-            let insert = self.insert_entry(entry);
+            let insert = self.insert_entry_sql(entry);
             self.client().ask(insert)?;
         }
         Ok(())
@@ -304,13 +307,13 @@ impl<S: SqlStore> History for S {
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
-        let query = S::select_keys(after, limit);
+        let query = S::select_keys_sql(after, limit);
         self.client().select(&[query], |row| row.key())
     }
 
     fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
         if self.writes_history() {
-            self.write_output(S::Client::SQL.keep_output(grant, text))?;
+            self.write_output(S::Client::SQL.keep_output_sql(grant, text))?;
         }
         Ok(())
     }
@@ -326,7 +329,7 @@ impl<S: SqlStore> History for S {
 
         let sql = S::Client::SQL;
         if !S::LOGS_ERRORS {
-            match self.client().ask(sql.keep_context(grant, context)) {
+            match self.client().ask(sql.keep_context_sql(grant, context)) {
                 // The tables of versions 0.2.1 and 0.2.2 lack `details`, but take the rest.
                 Err(Schema(_)) if needs_extra_columns(context) => {}
                 answer => return answer.map(drop),
@@ -335,7 +338,7 @@ impl<S: SqlStore> History for S {
 
         let probed = self.client().ask(S::CONTEXT_PROBE)?;
         if let Some(columns) = S::storable_columns(context, &probed) {
-            self.client().ask(sql.update_entry(grant, &columns))?;
+            self.client().ask(sql.update_entry_sql(grant, &columns))?;
         }
         Ok(())
     }
@@ -349,20 +352,20 @@ impl<S: SqlStore> History for S {
     }
 
     fn enable_trimming(&mut self) -> Result<()> {
-        self.client().ask(S::mark_for_trimming()).map(drop)
+        self.client().ask(S::enable_trimming_sql()).map(drop)
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<()> {
         if !self.writes_history() {
             return Ok(());
         }
-        self.count_skip(S::Client::SQL.count_skip(skip))?;
+        self.count_skip(S::Client::SQL.count_skip_sql(skip))?;
 
         let retention = self.state().retention;
         if let Some(keep) = age_to_trim(retention)
             && self.client().may_trim(retention)
         {
-            self.trim_skips(S::Client::SQL.trim_skips(Some(&skip.key), keep));
+            self.trim_skips(S::Client::SQL.trim_skips_sql(Some(&skip.key), keep));
         }
         Ok(())
     }

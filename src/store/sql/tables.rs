@@ -60,7 +60,7 @@ pub(crate) trait Tables {
     fn history(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<Vec<Entry>> {
         // For several keys at once, a server would read the entries of all keys in order of time.
         let queries: Vec<_> = index_ranges(query)
-            .map(|keys| select_entries(self, keys, query, span, host, "DESC"))
+            .map(|keys| select_entries_sql(self, keys, query, span, host, "DESC"))
             .collect();
 
         let mut entries = sorted_entries(self.select(&queries, |row| row.entry())?);
@@ -79,8 +79,8 @@ pub(crate) trait Tables {
 
         let mut edge_queries = Vec::new();
         for keys in index_ranges(query) {
-            let from = indexed_search(self, keys, query, span);
-            let by_time = Self::SQL.order_by_time(keys, order);
+            let from = indexed_search_sql(self, keys, query, span);
+            let by_time = Self::SQL.order_by_time_sql(keys, order);
             edge_queries.push(format!(
                 "SELECT ended_at {from} ORDER BY {by_time} LIMIT 1 OFFSET {share}"
             ));
@@ -111,7 +111,7 @@ pub(crate) trait Tables {
                 .iter()
                 .map(|(key, span)| {
                     let keys = slice::from_ref(key);
-                    select_entries(
+                    select_entries_sql(
                         self,
                         keys,
                         &query,
@@ -131,7 +131,9 @@ pub(crate) trait Tables {
         let mut found = HashMap::new();
         for grants in grants.chunks(BATCH_SIZE) {
             let which = join(
-                grants.iter().map(|grant| Self::SQL.matches_entry(grant)),
+                grants
+                    .iter()
+                    .map(|grant| Self::SQL.matches_entry_sql(grant)),
                 " OR ",
             );
             // The table of an earlier version has no column for the output.
@@ -165,7 +167,7 @@ pub(crate) trait Tables {
         Ok(found)
     }
 
-    /// Deletes what [`Dialect::select_oldest`] found after `latest` was recorded, except the entry
+    /// Deletes what [`Dialect::oldest_entries_queries`] found after `latest` was recorded, except the entry
     /// that may be the key's last success. It uses the primary key, so that it locks no gap that
     /// others insert into.
     fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry, retention: Retention) -> Result<()> {
@@ -179,7 +181,8 @@ pub(crate) trait Tables {
 
         if !old.is_empty() && self.may_trim(retention) {
             let which = join(
-                old.iter().map(|old| Self::SQL.matches_entry(&old.grant)),
+                old.iter()
+                    .map(|old| Self::SQL.matches_entry_sql(&old.grant)),
                 " OR ",
             );
             self.execute(&format!("DELETE FROM {table} WHERE {which}"))?;
@@ -213,13 +216,16 @@ pub(crate) trait Tables {
         // The order is the same, but for one key only this form leads the servers to the primary key.
         let (mut which, order) = match keys {
             [key] => (
-                Self::SQL.matches_keys([key, key]),
+                Self::SQL.matches_keys_sql([key, key]),
                 "lock_key DESC, hour_at DESC",
             ),
-            _ => (Self::SQL.matches_keys(keys), "hour_at DESC, lock_key DESC"),
+            _ => (
+                Self::SQL.matches_keys_sql(keys),
+                "hour_at DESC, lock_key DESC",
+            ),
         };
         if let Some(age) = since {
-            let since = Self::SQL.ago(age);
+            let since = Self::SQL.time_ago_sql(age);
             // The hour has an index.
             which += &format!(" AND last_at>={since} AND hour_at>={since}-{HOUR}");
         }
@@ -233,7 +239,7 @@ pub(crate) trait Tables {
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.select(&[Self::SQL.select_waiters(key)], |row| row.waiter())
+        self.select(&[Self::SQL.select_waiters_sql(key)], |row| row.waiter())
     }
 }
 
@@ -245,7 +251,7 @@ fn index_ranges(query: &Query) -> impl Iterator<Item = &[Key]> {
 }
 
 /// Returns the part of a search that an index answers.
-fn indexed_search<T: Tables + ?Sized>(
+fn indexed_search_sql<T: Tables + ?Sized>(
     tables: &T,
     keys: &[Key],
     query: &Query,
@@ -255,18 +261,18 @@ fn indexed_search<T: Tables + ?Sized>(
     let Span { from, to, .. } = span;
     // Combine the two lower bounds, because SQLite would use only one of them for the index seek.
     let from = match query.since {
-        Some(since) => format!("{}({from},{})", sql.greatest, sql.ago(since)),
+        Some(since) => format!("{}({from},{})", sql.greatest, sql.time_ago_sql(since)),
         None => from.to_string(),
     };
     let which = format!(
         "{} AND ended_at BETWEEN {from} AND {to}",
-        sql.matches_history_keys(keys)
+        sql.matches_history_keys_sql(keys)
     );
     tables.search_clause(keys, query.ends, &which)
 }
 
 /// Selects the entries of `keys` that match the rest of a query: the latest if `order` is `DESC`.
-fn select_entries<T: Tables + ?Sized>(
+fn select_entries_sql<T: Tables + ?Sized>(
     tables: &T,
     keys: &[Key],
     query: &Query,
@@ -274,14 +280,14 @@ fn select_entries<T: Tables + ?Sized>(
     host: HostMatch,
     order: &str,
 ) -> String {
-    let mut from = indexed_search(tables, keys, query, span);
+    let mut from = indexed_search_sql(tables, keys, query, span);
     if let Some(name) = &query.host {
-        from += &format!(" AND {}", T::SQL.matches_host(name, host));
+        from += &format!(" AND {}", T::SQL.matches_host_sql(name, host));
     }
 
-    let ended = matches_ends(query.ends);
+    let ended = matches_ends_sql(query.ends);
     let limit = query.limit;
-    let by_time = T::SQL.order_by_time(keys, order);
+    let by_time = T::SQL.order_by_time_sql(keys, order);
     format!("SELECT * {from} AND {ended} ORDER BY {by_time}, token {order} LIMIT {limit}")
 }
 
@@ -291,7 +297,7 @@ pub(crate) fn sort_direction(span: Span) -> &'static str {
 }
 
 /// Matches entries by their ending, like [`Query::asks_for`].
-pub(crate) fn matches_ends(ends: Ends) -> String {
+pub(crate) fn matches_ends_sql(ends: Ends) -> String {
     // A stored format: this text marks the successes in existing histories, so it cannot change.
     let accepted = Entry::ACCEPTED;
     let succeeded = format!("outcome='exited' AND (status=0 OR COALESCE(reason,'')='{accepted}')");
@@ -318,7 +324,7 @@ pub(crate) fn page_from_rows(rows: Vec<(Row, Now)>, limit: u32) -> Page {
 }
 
 impl Swept {
-    /// Sums up the counts of [`Dialect::sweep`], and the `deleted` ones among the `found`
+    /// Sums up the counts of [`Dialect::sweep_statements`], and the `deleted` ones among the `found`
     /// rows of the lock table.
     pub(crate) fn from_counts(
         counts: &[u64],

@@ -11,7 +11,7 @@ use super::file;
 use crate::store::StoreError;
 use crate::system::errors::describe;
 
-pub(super) fn unavailable(path: &Path, why: &str) -> StoreError {
+pub(super) fn unavailable_error(path: &Path, why: &str) -> StoreError {
     StoreError::Unavailable(format!(
         "cannot use the lock file {}: {why}",
         path.display()
@@ -31,7 +31,7 @@ pub(super) fn open_error(path: &Path, error: &io::Error) -> StoreError {
 const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files; dblock will \
      create a new file, without the blocks, schedules and history, so declare your jobs again";
 
-pub(super) fn broken_file(path: &Path, what: &str) -> StoreError {
+pub(super) fn broken_file_error(path: &Path, what: &str) -> StoreError {
     StoreError::Schema(format!(
         "the lock file {} {what}; {REPLACE_FILE}",
         path.display()
@@ -39,7 +39,7 @@ pub(super) fn broken_file(path: &Path, what: &str) -> StoreError {
 }
 
 /// Returns SQLite's error for a full disk.
-pub(super) fn disk_full() -> Error {
+pub(super) fn disk_full_error() -> Error {
     Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), None)
 }
 
@@ -96,19 +96,19 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
         Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
             "{file} is not a dblock lock file; check the path or, if it was one: {REPLACE_FILE}"
         )),
-        Some(ErrorCode::DatabaseCorrupt) => broken_file(path, "is damaged"),
+        Some(ErrorCode::DatabaseCorrupt) => broken_file_error(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
-            broken_file(path, "has tables that reject dblock's rows")
+            broken_file_error(path, "has tables that reject dblock's rows")
         }
-        Some(ErrorCode::SystemIoFailure) => unavailable(
+        Some(ErrorCode::SystemIoFailure) => unavailable_error(
             path,
             "a read or write failed; check the free space, the file size limit (ulimit -f) and \
              the kernel's log (dmesg)",
         ),
-        Some(ErrorCode::OutOfMemory) => unavailable(path, "out of memory; check ulimit -v"),
-        _ if text.contains("unsupported file format") => broken_file(path, "is damaged"),
+        Some(ErrorCode::OutOfMemory) => unavailable_error(path, "out of memory; check ulimit -v"),
+        _ if text.contains("unsupported file format") => broken_file_error(path, "is damaged"),
         // Nothing but SQLite's own words can help with an unforeseen error.
-        _ => unavailable(
+        _ => unavailable_error(
             path,
             &format!("SQLite reports \"{text}\"; run 'dblock doctor'"),
         ),

@@ -36,7 +36,7 @@ pub(super) fn create(path: &Path) {
 }
 
 /// Returns the device and inode numbers, which identify a file under any of its names.
-pub(super) fn identity(path: &Path) -> io::Result<(u64, u64)> {
+pub(super) fn device_and_inode(path: &Path) -> io::Result<(u64, u64)> {
     fs::metadata(path).map(|found| (found.dev(), found.ino()))
 }
 
@@ -52,7 +52,7 @@ pub(super) fn paused_writer(path: &Path) -> Option<Pid> {
     let index = sibling_path(&fs::canonicalize(path).ok()?, "-shm");
     // Match only the inode: on some file systems, stat(2) and `/proc/locks` report different device
     // numbers.
-    let inode = format!(":{}", identity(&index).ok()?.1);
+    let inode = format!(":{}", device_and_inode(&index).ok()?.1);
 
     let locks = fs::read_to_string("/proc/locks").ok()?;
     locks
@@ -253,7 +253,7 @@ impl WriteAheadLog {
     }
 
     /// Returns whether another process has marked the grant.
-    pub(super) fn is_marked(&self, token: u64) -> bool {
+    pub(super) fn is_grant_marked_alive(&self, token: u64) -> bool {
         let Some(mut lock) = byte_lock(libc::F_WRLCK, token) else {
             return false;
         };
@@ -281,7 +281,7 @@ fn byte_lock(kind: i32, token: u64) -> Option<libc::flock> {
 
 /// Returns how far the boot-time clock of this process is ahead of the host's, in
 /// milliseconds. A time namespace may shift it (time_namespaces(7)).
-pub(super) fn clock_shift() -> i64 {
+pub(super) fn time_namespace_offset_ms() -> i64 {
     let offsets = fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
     offsets.lines().find_map(boot_time_offset).unwrap_or(0)
 }
@@ -344,9 +344,9 @@ mod tests {
         let (holder, other) = (open(), open());
         let token = 1_700_000_000_000_000;
         holder.mark_grant_alive(token);
-        assert!(other.is_marked(token));
-        assert!(!other.is_marked(token + 1));
+        assert!(other.is_grant_marked_alive(token));
+        assert!(!other.is_grant_marked_alive(token + 1));
         drop(holder);
-        assert!(!other.is_marked(token));
+        assert!(!other.is_grant_marked_alive(token));
     }
 }

@@ -8,7 +8,7 @@ use super::schema::{self, NOT_ZERO};
 use super::transaction::{SQL, Transaction};
 use crate::lock::{Ends, Entry, Key};
 use crate::store::sql::{
-    Columns, Dialect, Result, Tables, into_clause, matches_ends, sort_direction,
+    Columns, Dialect, Result, Tables, into_clause, matches_ends_sql, sort_direction,
 };
 use crate::store::{Retention, Span};
 
@@ -55,7 +55,7 @@ impl Tables for Transaction<'_> {
         ends: Ends,
         limit: u32,
     ) -> Result<Vec<Entry>> {
-        let ended = matches_ends(ends);
+        let ended = matches_ends_sql(ends);
         // Without the index, each search may read the whole history.
         let keys_per_search = if self.file.is_indexed { 1 } else { 1000 };
 
@@ -68,7 +68,7 @@ impl Tables for Transaction<'_> {
             let order = sort_direction(spans[0]);
             let from = match keys {
                 [_] => self.search_clause(keys, ends, "lock_key=:key"),
-                _ => self.search_clause(keys, ends, &SQL.matches_keys(keys)),
+                _ => self.search_clause(keys, ends, &SQL.matches_keys_sql(keys)),
             };
             let query = format!(
                 "SELECT * {from} AND ended_at BETWEEN {earliest} AND {latest} AND {ended} \
@@ -139,7 +139,7 @@ impl Transaction<'_> {
         let key = entry.grant.key.as_str();
         // This generated key has no character that needs escaping in SQL.
         let commands = Entry::operator_commands_key(&entry.grant.key);
-        let before = SQL.ago(keep);
+        let before = SQL.time_ago_sql(keep);
         let probe = format!(
             "SELECT 1 FROM dblock_history INDEXED BY dblock_history_key \
              WHERE lock_key IN (:key,'{commands}') AND ended_at<{before}"
@@ -149,7 +149,7 @@ impl Transaction<'_> {
         }
 
         let mut old = Vec::new();
-        for oldest in SQL.select_oldest(&entry.grant.key, keep) {
+        for oldest in SQL.oldest_entries_queries(&entry.grant.key, keep) {
             old.extend(self.scan(&oldest, "", MAX_TRIMMED_ENTRIES, |row| Ok(row.entry().ok()))?);
         }
         old.truncate(MAX_TRIMMED_ENTRIES);

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::error::broken_file;
+use super::error::broken_file_error;
 use super::transaction::{SQL, Transaction};
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_state_slot};
-use crate::store::sql::{self, Columns, Result, and_in_slots, into_clause};
+use crate::store::sql::{self, Columns, Result, and_in_slots_sql, into_clause};
 use crate::store::{Page, SWEEP_BATCH_SIZE, Swept};
 
 /// How far the token jumps after a reboot, to skip tokens that a crash may have lost. The jump must
@@ -99,7 +99,7 @@ impl Transaction<'_> {
     }
 
     fn remove(&self, grant: &Grant) -> Result<()> {
-        let which = SQL.matches_slot(&grant.key, grant.slot);
+        let which = SQL.matches_slot_sql(&grant.key, grant.slot);
         for table in tables_for(grant) {
             self.write(&format!("DELETE FROM {table} WHERE {which}"))?;
         }
@@ -126,7 +126,7 @@ impl Transaction<'_> {
         // If both tables have a slot's row, the one in `dblock_lock` wins.
         let mut found = BTreeMap::new();
         for table in tables {
-            let query = format!("SELECT * FROM {table} {which}{}", and_in_slots(slots));
+            let query = format!("SELECT * FROM {table} {which}{}", and_in_slots_sql(slots));
             let rows = self.scan(&query, key, usize::MAX, |row| self.read(row).map(Some))?;
             for (row, boot_id) in rows {
                 found.insert((row.grant.key.clone(), row.grant.slot), (row, boot_id));
@@ -150,12 +150,12 @@ impl Transaction<'_> {
     /// container may have a boot id of its own.
     ///
     /// The row belongs to this boot if a live process holds the file lock for its token
-    /// (`is_marked`). A manually acquired lease has no such process, so a row also counts if the
+    /// (`is_grant_marked_alive`). A manually acquired lease has no such process, so a row also counts if the
     /// time of day and the boot-time clock agree on its age to within a second.
     fn is_of_this_boot(&self, row: &Row) -> bool {
         let since_boot = self.clock.saturating_sub(row.granted_at);
         let by_day = self.now().day.saturating_sub(row.acquired_at.unwrap_or(0));
-        since_boot.abs_diff(by_day) < 1000 || self.file.log.is_marked(row.grant.token.0)
+        since_boot.abs_diff(by_day) < 1000 || self.file.log.is_grant_marked_alive(row.grant.token.0)
     }
 
     /// Returns the rows of all keys, or of one, that `view` accepts.
@@ -172,7 +172,7 @@ impl Transaction<'_> {
     }
 
     pub(super) fn page(&self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let which = SQL.is_lease_after(after);
+        let which = SQL.is_lease_after_sql(after);
         let query = format!("SELECT * FROM dblock_lock WHERE {which} ORDER BY lock_key, slot");
         let rows = self.scan(&query, "", limit as usize, |columns| {
             let (row, _) = self.read(columns)?;
@@ -202,7 +202,7 @@ impl Transaction<'_> {
         }
 
         let mut counts = Vec::new();
-        for statement in SQL.sweep(keep) {
+        for statement in SQL.sweep_statements(keep) {
             counts.push(self.write(&statement)?);
         }
         Ok(Swept::from_counts(&counts, over.len(), over.into_iter()))
@@ -225,7 +225,7 @@ impl Transaction<'_> {
         })?;
         found
             .pop()
-            .ok_or_else(|| broken_file(self.path, "lacks a row that dblock needs"))
+            .ok_or_else(|| broken_file_error(self.path, "lacks a row that dblock needs"))
     }
 
     /// Records that a token was granted.

@@ -44,9 +44,9 @@ pub(super) struct OpenFile {
     pub(super) path: PathBuf,
     identity: (u64, u64),
     pub(super) boot_id: String,
-    /// See [`file::clock_shift`].
+    /// See [`file::time_namespace_offset_ms`].
     pub(super) clock_shift: i64,
-    /// See [`schema::trusts_copies`].
+    /// See [`schema::trusts_schedule_copies`].
     pub(super) trusts_copies: bool,
     /// See [`schema::is_indexed`].
     pub(super) is_indexed: bool,
@@ -56,7 +56,7 @@ impl OpenFile {
     /// Returns whether the open file is no longer the one that others find, because
     /// it was removed or replaced.
     pub(super) fn is_replaced(&self, path: &Path) -> bool {
-        match file::identity(path) {
+        match file::device_and_inode(path) {
             Ok(found) => found != self.identity,
             Err(error) => error.kind() == io::ErrorKind::NotFound,
         }
@@ -105,17 +105,17 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
             // Ignore a failure: locks work without the index.
             is_indexed = schema::create_indexes(&mut connection).is_ok();
         }
-        keep_empty_pages(&connection, &log).map_err(in_file)?;
+        reserve_empty_pages(&connection, &log).map_err(in_file)?;
     }
 
     let open = OpenFile {
-        trusts_copies: schema::trusts_copies(&connection).map_err(in_file)?,
+        trusts_copies: schema::trusts_schedule_copies(&connection).map_err(in_file)?,
         connection,
         log,
         path: real,
         identity,
         boot_id: boot_id.trim().to_owned(),
-        clock_shift: file::clock_shift(),
+        clock_shift: file::time_namespace_offset_ms(),
         is_indexed,
     };
     Ok((open, state))
@@ -172,7 +172,7 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
         return Err(StoreError::Denied(format!("the lock file {shown} {why}")));
     }
 
-    let identity = file::identity(path).map_err(failed)?;
+    let identity = file::device_and_inode(path).map_err(failed)?;
     // `HasMoved` checks that the path still names the file that SQLite has open. If so, `identity`
     // belongs to the open file.
     let mut moved = 0;
@@ -213,7 +213,7 @@ fn set_up(connection: &Connection) -> rusqlite::Result<()> {
 /// Keeps some empty pages in the file, so that it does not have to grow while the
 /// disk is full. Pages that cannot move from the log to the file would make the log
 /// grow with each renewal.
-fn keep_empty_pages(connection: &Connection, log: &WriteAheadLog) -> rusqlite::Result<()> {
+fn reserve_empty_pages(connection: &Connection, log: &WriteAheadLog) -> rusqlite::Result<()> {
     if count_empty_pages(connection)? >= FEW_PAGES || !log.has_room(8 * SPARE_BYTES) {
         return Ok(());
     }

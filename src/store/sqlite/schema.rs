@@ -220,7 +220,7 @@ pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Optio
 /// Returns whether to trust a schedule that only [`SCHEDULE_COPY`] has. The copy may be stale once
 /// the second release has used the file, because its `retire` leaves the copy behind. That release
 /// is the only one that adds a column to [`COUNTER`].
-pub(super) fn trusts_copies(connection: &Connection) -> rusqlite::Result<bool> {
+pub(super) fn trusts_schedule_copies(connection: &Connection) -> rusqlite::Result<bool> {
     Ok(connection.table_exists(None, SCHEDULE_COPY.name)?
         && !connection.column_exists(None, COUNTER.name, "boot_id")?)
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use rusqlite::TransactionBehavior::{self, Deferred, Immediate};
 
-use super::error::{classify, disk_full};
+use super::error::{classify, disk_full_error};
 use super::log_watch::{LogWatch, WaitCanceller};
 use super::open::{OpenFile, SPARE_BYTES, open};
 use super::transaction::{SQL, Transaction};
@@ -146,7 +146,7 @@ impl SqliteStore {
 
         let all = self.transact(Immediate, |tx| {
             let boot_id = ("boot_id", SQL.text_literal(&tx.file.boot_id));
-            tx.write(&SQL.upsert_waiter(waiter, Some(boot_id)))?;
+            tx.write(&SQL.upsert_waiter_sql(waiter, Some(boot_id)))?;
             tx.waiters(Some(&waiter.key))
         })?;
         self.shown_at = Some(clock::now());
@@ -165,7 +165,7 @@ impl Locks for SqliteStore {
         let writes_history = self.limits.history;
         let (answer, own) = self.transact(Immediate, |tx| {
             if !request.former.is_empty() {
-                tx.write(&SQL.forget_waiters(&request.former))?;
+                tx.write(&SQL.forget_waiters_sql(&request.former))?;
             }
 
             let next = tx.next_token()?;
@@ -183,7 +183,7 @@ impl Locks for SqliteStore {
 
             // Do not start a job that could not renew its lease on a full disk.
             if tx.file.log.reserve().is_err() {
-                return Err(classify(tx.path, &disk_full()));
+                return Err(classify(tx.path, &disk_full_error()));
             }
             tx.file.log.mark_grant_alive(token.0);
             Ok((answer, Some(Row::granted(request, token, tx.now()))))
@@ -254,7 +254,7 @@ impl Locks for SqliteStore {
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         self.write_if_exists((), |tx| {
-            tx.write(&SQL.forget_waiters(owners))?;
+            tx.write(&SQL.forget_waiters_sql(owners))?;
             tx.change(key, |rows| rules::forget(rows, owners))
         })
     }
@@ -405,7 +405,7 @@ impl History for SqliteStore {
         self.write_if_exists((), |tx| {
             // The last empty pages of a full disk are for leases.
             if tx.file.log.has_room(SPARE_BYTES) {
-                tx.write(&SQL.keep_output(grant, text))?;
+                tx.write(&SQL.keep_output_sql(grant, text))?;
             }
             Ok(())
         })
@@ -417,7 +417,7 @@ impl History for SqliteStore {
 
     fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
         self.write_if_exists((), |tx| {
-            tx.write(&SQL.keep_context(grant, context)).map(drop)
+            tx.write(&SQL.keep_context_sql(grant, context)).map(drop)
         })
     }
 
@@ -444,9 +444,9 @@ impl History for SqliteStore {
             if let Some(keep) = retention.max_age()
                 && tx.may_trim(retention)
             {
-                tx.write(&SQL.trim_skips(Some(&skip.key), keep))?;
+                tx.write(&SQL.trim_skips_sql(Some(&skip.key), keep))?;
             }
-            tx.write(&SQL.count_skip(skip)).map(drop)
+            tx.write(&SQL.count_skip_sql(skip)).map(drop)
         })
     }
 

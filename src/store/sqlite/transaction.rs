@@ -6,7 +6,7 @@ use std::path::Path;
 use rusqlite::types::ValueRef;
 use rusqlite::{Statement, TransactionBehavior};
 
-use super::error::{broken_file, classify, unavailable};
+use super::error::{broken_file_error, classify, unavailable_error};
 use super::open::OpenFile;
 use crate::lock::{Now, to_millis};
 use crate::store::StoreError;
@@ -72,7 +72,7 @@ impl<'a> Transaction<'a> {
         if transaction.must_sync {
             file.log
                 .sync()
-                .map_err(|error| unavailable(path, &describe(&error)))?;
+                .map_err(|error| unavailable_error(path, &describe(&error)))?;
         }
         Ok(answer)
     }
@@ -156,7 +156,7 @@ impl Columns for NamedRow<'_> {
         })
     }
 
-    fn invalid(&self, _: &str) -> StoreError {
-        broken_file(self.path, "has an invalid row")
+    fn invalid_column_error(&self, _: &str) -> StoreError {
+        broken_file_error(self.path, "has an invalid row")
     }
 }

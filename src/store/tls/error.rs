@@ -18,11 +18,11 @@ pub(crate) enum TlsFault {
     Temporary(String),
 }
 
-fn permanent(why: &str) -> TlsFault {
+fn permanent_fault(why: &str) -> TlsFault {
     TlsFault::Permanent(why.to_owned())
 }
 
-fn temporary(why: &str) -> TlsFault {
+fn temporary_fault(why: &str) -> TlsFault {
     TlsFault::Temporary(why.to_owned())
 }
 
@@ -32,7 +32,7 @@ fn tls_error(error: &io::Error) -> Option<&Error> {
 
 /// Returns whether the peer speaks no TLS, or none that suits dblock. At the start of a
 /// connection, a retry does not help.
-pub(crate) fn is_mismatch(error: &io::Error) -> bool {
+pub(crate) fn is_protocol_mismatch(error: &io::Error) -> bool {
     matches!(
         tls_error(error),
         Some(
@@ -46,19 +46,21 @@ pub(crate) fn is_mismatch(error: &io::Error) -> bool {
 pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
     Some(match tls_error(error)? {
         Error::InvalidCertificate(why) => {
-            permanent(&format!("its certificate {}", certificate_problem(why)))
+            permanent_fault(&format!("its certificate {}", certificate_problem(why)))
         }
         Error::AlertReceived(Alert::ProtocolVersion) | Error::PeerIncompatible(_) => {
-            permanent("it offers no TLS version that dblock supports (1.2 or newer)")
+            permanent_fault("it offers no TLS version that dblock supports (1.2 or newer)")
         }
         Error::AlertReceived(alert) => explain_alert(*alert),
-        Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-            temporary("its response is not TLS; check the port, and that TLS is enabled on it")
-        }
-        Error::FailedToGetRandomBytes => {
-            permanent("this host cannot generate random numbers; allow the system call getrandom")
-        }
-        _ => temporary("its TLS messages are invalid; check the server and any proxy in between"),
+        Error::InvalidMessage(InvalidMessage::InvalidContentType) => temporary_fault(
+            "its response is not TLS; check the port, and that TLS is enabled on it",
+        ),
+        Error::FailedToGetRandomBytes => permanent_fault(
+            "this host cannot generate random numbers; allow the system call getrandom",
+        ),
+        _ => temporary_fault(
+            "its TLS messages are invalid; check the server and any proxy in between",
+        ),
     })
 }
 
@@ -77,12 +79,12 @@ fn explain_alert(alert: Alert) -> TlsFault {
         Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
             rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
         }
-        Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary(
+        Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary_fault(
             "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
              certificate, let it offer ECDHE with AES-GCM, or replace its key if the key is on the \
              curve P-521",
         ),
-        other => temporary(&format!(
+        other => temporary_fault(&format!(
             "it aborted with TLS alert {}; see the server's log",
             u8::from(other)
         )),
@@ -123,7 +125,7 @@ fn certificate_problem(why: &CertificateError) -> String {
         Wrong::NotValidForNameContext {
             expected,
             presented,
-        } => return wrong_name(&expected.to_str(), presented),
+        } => return wrong_name_message(&expected.to_str(), presented),
         Wrong::NotValidForName => "is for another host",
         Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
             "is not a server certificate"
@@ -152,7 +154,7 @@ fn other_problem(why: &CertificateError) -> &'static str {
     }
 }
 
-fn wrong_name(host: &str, presented: &[String]) -> String {
+fn wrong_name_message(host: &str, presented: &[String]) -> String {
     let names = quote(&presented.join(", "));
     let problem = match presented {
         [] => format!(

@@ -91,7 +91,7 @@ impl TlsFiles {
             // As in OpenSSL, revocation lists in the `ssl-ca` file count once revocation is
             // checked.
             if let (Some(lists), Some(file)) = (&mut files.lists, &authority) {
-                lists.extend(lists_in(file).unwrap_or_default());
+                lists.extend(parse_revocation_lists(file).unwrap_or_default());
             }
             files.authorities = load_authorities(fields, authority)?;
         }
@@ -141,7 +141,8 @@ impl TlsFiles {
 
         let public = own.fields.public_key().raw;
         if key.public_key().is_some_and(|key| *key != *public) {
-            let why = "it is not the key of ssl-cert; specify the key that matches that certificate";
+            let why =
+                "it is not the key of ssl-cert; specify the key that matches that certificate";
             return Err((Field::SslKey, why));
         }
         Ok(Some(CertifiedKey::new(chain, key)))
@@ -177,19 +178,20 @@ fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
     if let Some(path) = fields.non_empty(Extra::SslCrl) {
         let file =
             KeyFile::from_path(path).map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
-        let lists = lists_in(&file).map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
+        let lists = parse_revocation_lists(&file)
+            .map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
         all = Some(lists);
     }
     if let Some(directory) = fields.non_empty(Extra::SslCrlpath) {
         let lists = all.get_or_insert_default();
         for file in hashed_files(directory, "r") {
-            lists.extend(lists_in(&file).unwrap_or_default());
+            lists.extend(parse_revocation_lists(&file).unwrap_or_default());
         }
     }
     Ok(all)
 }
 
-fn lists_in(file: &KeyFile) -> Result<Vec<Vec<u8>>, &'static str> {
+fn parse_revocation_lists(file: &KeyFile) -> Result<Vec<Vec<u8>>, &'static str> {
     let all = parse_pem_or_der::<CertificateRevocationListDer<'_>>(&file.text)?;
     let are_intact = all
         .iter()

@@ -27,7 +27,7 @@ mod tests;
 mod trust;
 
 pub(super) use certificate::Certificate;
-pub(super) use error::{TlsFault, explain, is_mismatch};
+pub(super) use error::{TlsFault, explain, is_protocol_mismatch};
 pub(super) use files::KeyFile;
 pub(super) use mode::TlsMode;
 pub(super) use settings::Tls;

@@ -90,7 +90,7 @@ impl Tls {
     /// Adopts libpq's rule for common names, and makes the server prove that it has its
     /// certificate's key even if any certificate passes. Channel binding needs this proof, because
     /// anybody can present a copy of a certificate.
-    pub(crate) fn follow_libpq(&mut self) {
+    pub(crate) fn adopt_libpq_rules(&mut self) {
         self.follows_libpq = true;
     }
 

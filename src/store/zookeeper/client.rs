@@ -99,9 +99,9 @@ impl ZkSession {
         let previous = dial.server.with_accepted_credentials();
         let mut logins: Vec<_> = dial
             .server
-            .login()
+            .user_and_password()
             .into_iter()
-            .chain(previous.login())
+            .chain(previous.user_and_password())
             .collect();
         logins.dedup();
         for (user, password) in &logins {
@@ -139,7 +139,7 @@ impl ZkSession {
         };
 
         open.stream.set_deadline(dialer.deadline());
-        let has_login = dialer.server.login().is_some();
+        let has_login = dialer.server.user_and_password().is_some();
         let replies = open
             .exchange(requests, has_login)
             .map_err(|error| dialer.leave_broken_host(&error))?;
@@ -149,7 +149,7 @@ impl ZkSession {
                 match reply.code {
                     SESSION_EXPIRED => self.forget(),
                     SESSION_MOVED => {}
-                    _ if error.is_retryable() => dialer.leave_host(),
+                    _ if error.is_retryable() => dialer.move_to_next_host(),
                     _ => self.open = Some(open),
                 }
                 return Err(error);

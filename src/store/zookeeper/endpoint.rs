@@ -82,11 +82,11 @@ mod tests {
         let (all, root) = server("//me:pw@a,b:7/apps/locks?ssl-mode=disabled").expect("a URL");
         assert_eq!(all.to_string(), "a:2181, b:7");
         assert_eq!(root, "/apps/locks");
-        assert_eq!(all.login(), Some(("me", "pw")));
+        assert_eq!(all.user_and_password(), Some(("me", "pw")));
         assert!(!format!("{all:?}").contains("pw"));
         for plain in ["//localhost", "//localhost/"] {
             let (plain, root) = server(plain).expect("a URL");
-            assert_eq!((root.as_str(), plain.login()), ("", None));
+            assert_eq!((root.as_str(), plain.user_and_password()), ("", None));
         }
         for wrong in [
             "//a/x,b/x",

@@ -94,7 +94,7 @@ pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) 
 }
 
 /// Returns the error for sessions that are shorter than a lease.
-pub(super) fn session_too_short(server: &Server, longest: Duration) -> StoreError {
+pub(super) fn session_too_short_error(server: &Server, longest: Duration) -> StoreError {
     let longest = humantime::format_duration(longest);
     Denied(format!(
         "{server} ends the session of a silent client after {longest}: use a --ttl of at most \

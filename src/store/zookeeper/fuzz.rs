@@ -44,6 +44,6 @@ fn packets() {
         let cell = reply
             .node()
             .map(|(text, stat)| nodes::parse_cell(CellName::Slot(0), &text, &stat));
-        reply.multi().is_some() || cell.is_some() || !names.is_empty()
+        reply.multi_outcome().is_some() || cell.is_some() || !names.is_empty()
     });
 }

@@ -178,7 +178,7 @@ pub(super) fn snapshot_after(
 
 /// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
 pub(super) fn watched_cells<'a>(snapshot: &'a Snapshot, waiter: &Owner) -> Vec<&'a Cell> {
-    if let Some(ahead) = snapshot.ahead_of(waiter) {
+    if let Some(ahead) = snapshot.waiter_cell_ahead_of(waiter) {
         return vec![ahead];
     }
     snapshot

@@ -63,7 +63,7 @@ fn session_fits(session: &ZkSession, paths: &[String], timeout: Option<Duration>
 
 /// Returns whether the answer to an [`Op::Watch`] shows a cell as it was read: its node still
 /// exists, and its child `held` has neither gone nor appeared.
-fn is_as_seen(reply: &OpResult, cell: &Cell) -> bool {
+fn shows_cell_unchanged(reply: &OpResult, cell: &Cell) -> bool {
     reply
         .names()
         .is_some_and(|children| children.is_empty() == cell.timer.is_none())
@@ -299,7 +299,7 @@ impl ZooKeeperBackend {
         if let Some(needed) = changes.iter().filter_map(session_timeout).max()
             && needed > session.granted_timeout()
         {
-            return Err(error::session_too_short(
+            return Err(error::session_too_short_error(
                 &dialer.server,
                 session.granted_timeout(),
             ));
@@ -317,7 +317,7 @@ impl ZooKeeperBackend {
         let sent = clock::now();
         // Without reconnecting, because these requests fit only this session.
         let replies = session.send(dialer, root, &[Op::Multi(parts)])?;
-        let stat = match self.require_valid(replies[0].multi())? {
+        let stat = match self.require_valid(replies[0].multi_outcome())? {
             Ok(stat) => stat,
             Err(code) => {
                 error::check_code(&self.dialer.server, &self.root, code)?;
@@ -431,7 +431,7 @@ impl KvBackend for ZooKeeperBackend {
             let is_unchanged = replies
                 .iter()
                 .zip(awaited)
-                .all(|(reply, cell)| is_as_seen(reply, cell));
+                .all(|(reply, cell)| shows_cell_unchanged(reply, cell));
             if is_unchanged {
                 cells.session.sleep(&mut cells.dialer, limit)?;
             }

@@ -303,7 +303,7 @@ impl OpResult {
 
     /// Reads the answer to a [`Op::Multi`] that begins with [`Op::Set`]: what
     /// became of that node, or the code of the part that has failed.
-    pub(super) fn multi(&self) -> Option<Result<NodeStat, i32>> {
+    pub(super) fn multi_outcome(&self) -> Option<Result<NodeStat, i32>> {
         if self.code != 0 {
             return Some(Err(self.code));
         }
@@ -352,7 +352,7 @@ mod tests {
         let packet = parts.int(-1).flag(true).int(-1).finish();
         let reply = OpResult::read(&packet[4..]).expect("a reply");
         assert_eq!((reply.number, reply.code), (7, 0));
-        assert_eq!(reply.multi(), Some(Err(NO_NODE)));
+        assert_eq!(reply.multi_outcome(), Some(Err(NO_NODE)));
     }
 
     #[test]
@@ -366,7 +366,7 @@ mod tests {
             .finish();
         let reply = OpResult::read(&packet[4..]).expect("a reply");
         assert_eq!(reply.names(), None);
-        assert_eq!((reply.stat(), reply.multi()), (None, None));
+        assert_eq!((reply.stat(), reply.multi_outcome()), (None, None));
         assert!(OpResult::read(&packet[4..12]).is_none());
     }
 

@@ -38,7 +38,7 @@ pub(crate) struct TreeKiller {
 
 impl TreeKiller {
     /// Returns a killer whose first round needs no listing, because the caller has surveyed the tree.
-    pub(crate) fn after_survey() -> Self {
+    pub(crate) fn for_surveyed_tree() -> Self {
         Self {
             listed_at: Some(clock::now()),
         }

@@ -37,13 +37,13 @@ impl Roster {
     }
 
     /// Records the result of a listing. If an earlier listing was longer, its extra records remain.
-    pub(crate) fn set_listed(&self, entries: &[Entry]) {
+    pub(crate) fn record_listing(&self, entries: &[Entry]) {
         self.write(RECORD_SIZE, entries);
     }
 
     /// Kills the job's group and the known processes, in place of the guard. If the job seems to span
     /// pid namespaces it only stops them, so that the caller's listing still finds the tree whole.
-    pub(crate) fn stop_or_kill(&self) {
+    pub(crate) fn stop_or_kill_job(&self) {
         self.signal_all(libc::SIGSTOP);
 
         let tops = match self.read().first() {
@@ -64,11 +64,11 @@ impl Roster {
         if let Some(group) = group {
             signals::send(Pid::from_raw(-group.as_raw()), number).ok();
         }
-        self.signal_outside_of(group, number);
+        self.signal_outside_group(group, number);
     }
 
     /// Signals the known processes, apart from those of a group that has had the signal already.
-    pub(crate) fn signal_outside_of(&self, group: Option<Pid>, number: i32) {
+    pub(crate) fn signal_outside_group(&self, group: Option<Pid>, number: i32) {
         for record in self.read() {
             let is_in_group = group.is_some_and(|group| getpgid(Some(record.pid)) == Ok(group));
             if !is_in_group {
@@ -134,7 +134,7 @@ mod tests {
         earlier.started -= 1;
         let roster = Roster::new();
         // Without a leader, the first record is all zeros.
-        roster.clone().set_listed(&[own, earlier]);
+        roster.clone().record_listing(&[own, earlier]);
         let current = Vec::from_iter(roster.read().iter().map(RosterRecord::is_current));
         assert_eq!(current, [false, true, false]);
     }

@@ -41,8 +41,8 @@ fn the_roster_kills_the_group_and_every_known_process_but_no_other() {
 
     let roster = Roster::new();
     roster.set_leader(leader.pid());
-    roster.set_listed(&[known.entry(), predecessor(&heir), also_known.entry()]);
-    roster.stop_or_kill();
+    roster.record_listing(&[known.entry(), predecessor(&heir), also_known.entry()]);
+    roster.stop_or_kill_job();
 
     for probe in [leader, member, known, also_known] {
         assert_eq!(probe.signals(), "KILL");
@@ -55,9 +55,9 @@ fn the_roster_does_not_signal_a_group_twice() {
     let leader = Probe::start(None);
     let (member, daemon) = (Probe::start(Some(&leader)), Probe::start(None));
     let roster = Roster::new();
-    roster.set_listed(&[member.entry(), daemon.entry()]);
+    roster.record_listing(&[member.entry(), daemon.entry()]);
 
-    roster.signal_outside_of(Some(leader.pid()), libc::SIGTERM);
+    roster.signal_outside_group(Some(leader.pid()), libc::SIGTERM);
     assert_eq!([member.signals(), daemon.signals()], ["", "TERM"]);
 }
 

@@ -97,7 +97,7 @@ impl Entry {
     }
 
     /// Returns whether the process has a handler for a signal from 1 to 31.
-    pub(crate) fn catches(&self, number: i32) -> bool {
+    pub(crate) fn has_signal_handler(&self, number: i32) -> bool {
         self.caught_signals & (1 << (number - 1)) != 0
     }
 
@@ -451,7 +451,7 @@ mod tests {
         let line = "50 (lock-guard) S 7 42 42 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 1 0 0 0 0 0 0 0 0 0 0 0 16386";
         let entry = Entry::parse(line.as_bytes()).expect("an entry");
         assert!(entry.has_name(c"lock-guard") && !entry.has_name(c"lock"));
-        let caught = (1..32).filter(|number| entry.catches(*number));
+        let caught = (1..32).filter(|number| entry.has_signal_handler(*number));
         assert_eq!(Vec::from_iter(caught), [2, 15]);
     }
 

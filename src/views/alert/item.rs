@@ -8,7 +8,7 @@ use crate::lock::Key;
 use crate::output::Screen;
 use crate::output::text::{format_time_with_zone, rfc3339, sanitize};
 use crate::system::moment::HostTime;
-use crate::views::status::{diagnosis_paragraph_with, render_remark};
+use crate::views::status::{diagnosis_paragraph_with_facts, render_remark};
 
 /// The kinds of item, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -173,7 +173,7 @@ impl AlertItem {
             AlertEvent::Reminder => format!("Reminder: {key}"),
             _ => key.to_string(),
         };
-        diagnosis_paragraph_with(&self.facts, &name, diagnosis, self.output.as_ref(), screen)
+        diagnosis_paragraph_with_facts(&self.facts, &name, diagnosis, self.output.as_ref(), screen)
     }
 
     /// Returns a few words for a subject or a list. The sending `host` knows only of its own access to the store.

@@ -68,7 +68,7 @@ pub(crate) fn render_chart(
         let line = format!("{}: {sentence}", last.grant.key);
         problems += &render_item(Glyph::Failed, &line, outputs.get(&last.grant), screen);
     }
-    problems += &overflow_line(failures.len(), "dblock history --failed");
+    problems += &omitted_count_line(failures.len(), "dblock history --failed");
 
     let lanes = render_lanes(timeline, screen);
     // Includes the blank line and the next prompt.
@@ -98,7 +98,7 @@ fn render_diagnoses(
         };
         text += &diagnosis_paragraph(key, diagnosis, output, screen);
     }
-    text + &overflow_line(overview.diagnoses.len(), "dblock status")
+    text + &omitted_count_line(overview.diagnoses.len(), "dblock status")
 }
 
 /// Returns a list item, wrapped to the screen, with the end of a job's output below it.
@@ -129,7 +129,7 @@ pub(super) fn last_lines(output: Option<&String>, count: usize) -> Vec<String> {
     lines.skip(earlier).map(sanitize).collect()
 }
 
-fn overflow_line(count: usize, command: &str) -> String {
+fn omitted_count_line(count: usize, command: &str) -> String {
     match count.saturating_sub(LISTED_MAX) {
         0 => String::new(),
         more => format!("  and {more} more: {command}\n"),
@@ -262,7 +262,7 @@ fn axis_lines(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
         } else if date.is_some() && start_of_day(at) == start_of_day(timeline.to) {
             // The last day has only just begun. Its name goes to the left of its tick, above it.
             labels = format!("{labels:place$}|");
-            dates = with_today(&dates, place);
+            dates = with_today_label(&dates, place);
         }
     }
 
@@ -270,7 +270,7 @@ fn axis_lines(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
 }
 
 /// Returns the line of dates with "today" ending at `place`. Dates that are in its way are dropped.
-fn with_today(mut dates: &str, place: usize) -> String {
+fn with_today_label(mut dates: &str, place: usize) -> String {
     let start = (place + 1).saturating_sub(TODAY.len());
     while !dates.is_empty() && dates.len() >= start {
         dates = match dates.rsplit_once(' ') {

@@ -10,5 +10,5 @@ pub(crate) use chart::render_chart;
 pub(crate) use list::{
     HistoryTable, describe_current_state, history_line, history_table, skips_table,
 };
-pub(crate) use page::{render_page, runs_to_quote};
+pub(crate) use page::{render_page, runs_with_quotable_output};
 pub(crate) use timeline::HistoryChart;

@@ -33,7 +33,7 @@ const WORTH_A_CHART: Duration = Duration::from_secs(1);
 const PHONE_LABELS_MAX: usize = 8;
 
 /// Returns the runs whose last lines the page and the chart may show.
-pub(crate) fn runs_to_quote(timeline: &HistoryChart<'_>) -> Vec<Grant> {
+pub(crate) fn runs_with_quotable_output(timeline: &HistoryChart<'_>) -> Vec<Grant> {
     Failures::per_key(timeline)
         .into_iter()
         .take(LIST_MAX)
@@ -556,7 +556,7 @@ mod tests {
             ..Overview::default()
         };
         let timeline = HistoryChart::new(&runs, &overview.rows, &[], LanesArg::Key, HOUR, None);
-        let outputs = runs_to_quote(&timeline)
+        let outputs = runs_with_quotable_output(&timeline)
             .into_iter()
             .map(|grant| (grant, "<no> API\n".to_owned()));
         render_page(&timeline, &[], &overview, &outputs.collect())

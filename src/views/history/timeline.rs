@@ -309,7 +309,7 @@ impl<'a> HistoryChart<'a> {
                 .filter_map(|row| row.acquired_at)
                 .min();
             for (first, last) in schedule.gaps() {
-                self.add_gap(
+                self.add_missed_due_times(
                     schedule,
                     first.unix_millis(),
                     last.unix_millis(),
@@ -324,7 +324,7 @@ impl<'a> HistoryChart<'a> {
     }
 
     /// Adds the due times from `first` to `last` as missed, as far as they are on the chart.
-    fn add_gap(
+    fn add_missed_due_times(
         &mut self,
         schedule: &'a ScheduleState,
         mut first: i64,

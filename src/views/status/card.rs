@@ -68,7 +68,7 @@ pub(crate) fn render_card(
     card.add_queue(facts, overview.skips.get(key));
     card.add_runs(facts, overview.outputs.get(key));
     for mark in &overview.marks {
-        card.add_mark(mark, overview.now);
+        card.add_once_or_order_mark(mark, overview.now);
     }
     if let Some(unread) = &overview.unread {
         card.add_field("not shown", unread);
@@ -120,11 +120,11 @@ pub(crate) fn diagnosis_paragraph(
     output: Option<&String>,
     screen: Option<Screen>,
 ) -> String {
-    diagnosis_paragraph_with(&[], key, diagnosis, output, screen)
+    diagnosis_paragraph_with_facts(&[], key, diagnosis, output, screen)
 }
 
 /// Like [`diagnosis_paragraph`], with labelled `facts` before the steps.
-pub(crate) fn diagnosis_paragraph_with(
+pub(crate) fn diagnosis_paragraph_with_facts(
     facts: &[(&str, String)],
     key: &dyn Display,
     diagnosis: &Diagnosis,
@@ -271,7 +271,7 @@ impl Card {
     }
 
     /// Adds what the key remembers of `--once` or `--order`.
-    fn add_mark(&mut self, mark: &Mark, now: HostTime) {
+    fn add_once_or_order_mark(&mut self, mark: &Mark, now: HostTime) {
         let host = &mark.setter.host;
         let run = match mark.set_at {
             Some(at) => format!("{} on {host}", format_time_with_zone(at, now)),
@@ -430,7 +430,7 @@ impl Card {
         };
         self.add_field("due", &due);
 
-        let coming = schedule.job.coming_due_time();
+        let coming = schedule.job.next_future_due_time();
         if coming != schedule.job.first_open_due_time() || schedule.job.is_overdue() {
             self.add_field("next due", &format_time_with_zone(coming, schedule.job.now));
         }

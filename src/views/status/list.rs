@@ -108,7 +108,7 @@ fn text_for_pipe(overview: &Overview, all: bool) -> String {
     }
 
     text += &short_cards(overview, None);
-    if let Some(line) = unread_note(overview) {
+    if let Some(line) = note_on_missing_data(overview) {
         text += &(line + "\n");
     }
     text
@@ -140,7 +140,7 @@ fn trouble_summary(overview: &Overview) -> Option<String> {
     }
 }
 
-fn unread_note(overview: &Overview) -> Option<String> {
+fn note_on_missing_data(overview: &Overview) -> Option<String> {
     let unread = overview.unread.as_ref()?;
     Some(sanitize(&format!("not shown: {unread}")))
 }
@@ -212,7 +212,7 @@ impl<'a> Sections<'a> {
             }
         }
 
-        if let Some(line) = unread_note(self.overview) {
+        if let Some(line) = note_on_missing_data(self.overview) {
             lines.extend(wrapped(&line, max_width(screen), 2));
         }
         lines.join("\n") + "\n"

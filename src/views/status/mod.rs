@@ -6,8 +6,8 @@ mod list;
 mod locks;
 
 pub(crate) use self::card::{
-    INDENT, diagnosis_paragraph, diagnosis_paragraph_with, headline, render_card, render_remark,
-    short_cards,
+    INDENT, diagnosis_paragraph, diagnosis_paragraph_with_facts, headline, render_card,
+    render_remark, short_cards,
 };
 pub(crate) use self::json::{Diagnosed, ScheduleJson, ServiceJson};
 pub(crate) use self::list::{KeyedLine, keyed_lines, list_text};

@@ -52,13 +52,14 @@ pub(super) fn corrected_entry(
     };
     match (rule, work) {
         (Rule::Background, [only]) if only.commands.len() == 1 => {
-            new.script = in_foreground(&text, &tokens);
+            new.script = script_in_foreground(&text, &tokens);
         }
-        (Rule::Pipe, [only]) if suits_pipefail(only, &text) => {
+        (Rule::Pipe, [only]) if is_safe_with_pipefail(only, &text) => {
             new.shell = format!("{} -o pipefail", shell_with_pipefail(shell, job, host));
         }
         (Rule::Ping, [main, ping])
-            if locked.option("on-success").is_none() && suits_hook(ping, main, &tokens) =>
+            if locked.option("on-success").is_none()
+                && can_move_ping_to_hook(ping, main, &tokens) =>
         {
             new.script.truncate(span_of(main.tokens).end);
             new.on_success = Some(text[span_of(ping.tokens)].to_owned());
@@ -99,7 +100,7 @@ fn pipelines_after_preparation<'a>(list: &'a [AndOr<'a>]) -> Option<&'a [Pipelin
 }
 
 /// Returns a script without its final `&`, and with `>file 2>&1` for each `&>file`.
-fn in_foreground(text: &str, tokens: &[ShellToken]) -> String {
+fn script_in_foreground(text: &str, tokens: &[ShellToken]) -> String {
     let mut script = String::new();
     let mut copied_up_to = 0;
     for pair in tokens.windows(2) {
@@ -125,7 +126,7 @@ fn in_foreground(text: &str, tokens: &[ShellToken]) -> String {
     script + &text[copied_up_to..end]
 }
 
-fn suits_pipefail(pipeline: &Pipeline<'_>, script: &str) -> bool {
+fn is_safe_with_pipefail(pipeline: &Pipeline<'_>, script: &str) -> bool {
     // The `echo` of dash expands sequences such as `\n`, and that of bash does not.
     let has_escape = script.replace("\\%", "").contains('\\');
     !starts_one_of(pipeline.tokens, PIPE_BREAKERS)
@@ -151,7 +152,7 @@ fn shell_with_pipefail<'a>(
 
 /// Returns whether a ping does the same in a hook, which has /bin/sh and dblock's own directory and
 /// variables.
-fn suits_hook(ping: &Pipeline<'_>, main: &Pipeline<'_>, script: &[ShellToken]) -> bool {
+fn can_move_ping_to_hook(ping: &Pipeline<'_>, main: &Pipeline<'_>, script: &[ShellToken]) -> bool {
     let start_of_main = span_of(main.tokens).start;
     let preparation = &script[..script.partition_point(|token| token.span.start < start_of_main)];
     let needs_no_preparation = match preparation {

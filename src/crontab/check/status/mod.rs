@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use self::rules::{Rule, broken_rule};
 use super::scripts;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::is_dispatcher;
+use crate::crontab::judge::doubts::is_task_scheduler;
 use crate::crontab::note::Advice;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
@@ -63,7 +63,7 @@ fn rule_broken_by_job(
     host: &dyn CronHost,
 ) -> Option<Rule> {
     let only_starts_others = locked.value("leftovers") == Some("leave")
-        || is_dispatcher(job, &parse_steps(locked.command));
+        || is_task_scheduler(job, &parse_steps(locked.command));
     if only_starts_others || job.cut.is_some() {
         return None;
     }

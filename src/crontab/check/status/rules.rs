@@ -4,7 +4,7 @@
 
 use crate::crontab::check::scripts::{Script, commands, has_work, starts_one_of};
 use crate::crontab::judge::requests::values_of_option;
-use crate::crontab::judge::roles::{Role, asks_for_role, does_work, is_test, role_of_step};
+use crate::crontab::judge::roles::{Role, does_work, is_test, requests_host_role, role_of_step};
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{ShellStep, is_among, parse_shell_call, parse_steps};
 use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
@@ -24,7 +24,7 @@ pub(super) fn broken_rule(script: Script<'_>, is_dash: bool) -> Option<Rule> {
         Some(Rule::Background)
     } else if has_pipe_after_job(script) {
         Some(Rule::Pipe)
-    } else if has_later_command(script) {
+    } else if has_command_after_job(script) {
         Some(Rule::LaterCommand)
     } else if ends_in_ping(script) {
         Some(Rule::Ping)
@@ -54,7 +54,7 @@ pub(super) fn redirects_as_in_bash(token: &ShellToken) -> bool {
 
 /// `job | gzip`, but not a test such as `ps | grep name || job`.
 fn has_pipe_after_job(script: Script<'_>) -> bool {
-    if script.has_pipefail || exits_with(script, "PIPESTATUS") {
+    if script.has_pipefail || has_exit_containing(script, "PIPESTATUS") {
         return false;
     }
 
@@ -80,11 +80,11 @@ fn hides_status_of_work(pipeline: &Pipeline<'_>) -> bool {
 }
 
 /// `job; date`, `job || echo failed`, or a loop.
-fn has_later_command(script: Script<'_>) -> bool {
+fn has_command_after_job(script: Script<'_>) -> bool {
     let Some(last) = script.list.last() else {
         return false;
     };
-    if exits_with(script, "$") {
+    if has_exit_containing(script, "$") {
         return false;
     }
 
@@ -113,7 +113,7 @@ fn ends_in_ping(script: Script<'_>) -> bool {
         .iter()
         .flat_map(|pipeline| parse_steps(pipeline.tokens));
     let follows_job = !last.runs_on_failure
-        && earlier_steps.any(|step| does_work(&step) && !asks_for_role(&step));
+        && earlier_steps.any(|step| does_work(&step) && !requests_host_role(&step));
     is_ping && follows_job && !script.is_failure_ignored
 }
 
@@ -126,7 +126,7 @@ fn is_curl_without_fail(script: Script<'_>) -> bool {
     let is_program =
         matches!(command.kind, CommandKind::Simple) && parse_shell_call(command.tokens).is_none();
     is_program
-        && script.counts_failure_of(and_or)
+        && script.failure_is_not_ignored(and_or)
         && parse_steps(command.tokens)
             .iter()
             .any(is_curl_ignoring_http_errors)
@@ -150,11 +150,11 @@ fn parts_whose_failure_counts(script: Script<'_>) -> impl Iterator<Item = &AndOr
     script
         .list
         .iter()
-        .filter(move |and_or| script.counts_failure_of(and_or))
+        .filter(move |and_or| script.failure_is_not_ignored(and_or))
 }
 
 /// Returns whether a script has an `exit` with this text in its argument.
-fn exits_with(script: Script<'_>, text: &str) -> bool {
+fn has_exit_containing(script: Script<'_>, text: &str) -> bool {
     script
         .steps()
         .filter(|step| step.is_one_of("exit"))

@@ -6,7 +6,7 @@
 //! still works on a host that has no thread to spare.
 //!
 //! A signal may end a process whose children are in another pid namespace, and these are then lost to
-//! every later listing. So a signal for the whole tree is held back for a survey, within limits:
+//! every later listing. So a signal for the whole tree is deferred for a survey, within limits:
 //!
 //! | signal | waits for the survey | if the job seems to span namespaces, or dblock is gone |
 //! |---|---|---|
@@ -73,8 +73,8 @@ struct SentryState {
     may_span_namespaces: bool,
     /// The signals that are waiting for a survey, followed by any later signals, and when the wait
     /// began.
-    held_back: Vec<(Sig, Reach)>,
-    held_back_since: Option<Tick>,
+    deferred: Vec<(Sig, Reach)>,
+    deferred_since: Option<Tick>,
     kill: KillProgress,
     work: Work,
 }
@@ -127,11 +127,11 @@ impl Sentry {
             targets,
             is_dblock_gone: false,
             deadline: Some(deadline),
-            survey_at: next_survey(deadline),
+            survey_at: next_survey_at(deadline),
             processes: 0,
             may_span_namespaces: false,
-            held_back: Vec::new(),
-            held_back_since: None,
+            deferred: Vec::new(),
+            deferred_since: None,
             kill: KillProgress::Nothing,
             work: Work::default(),
         };
@@ -186,12 +186,12 @@ impl Sentry {
         Ok(self.timer.set(state.wake_at())?)
     }
 
-    /// Records how many processes a survey found, and sends the signals that were held back for the
-    /// survey. Returns whether any signals were held back.
+    /// Records how many processes a survey found, and sends the signals that were deferred for the
+    /// survey. Returns whether any signals were deferred.
     pub(super) fn on_survey_done(&self, processes: usize) -> io::Result<bool> {
         let mut state = self.state();
         state.processes = processes;
-        let have_signals_waited = state.held_back_since.is_some();
+        let have_signals_waited = state.deferred_since.is_some();
         // An order that has come since the survey began waits for the next one.
         let is_outdated = state.work.survey;
 
@@ -200,7 +200,7 @@ impl Sentry {
             KillProgress::Tree => state.targets.signal_all(libc::SIGKILL),
             KillProgress::TreeAfterSurvey(_) if is_outdated => state.stop_tree(),
             _ if is_outdated => {}
-            _ => state.send_held_back(),
+            _ => state.send_deferred_signals(),
         }
 
         self.timer.set(state.wake_at())?;
@@ -208,8 +208,8 @@ impl Sentry {
     }
 
     /// Returns whether the whole tree is being killed, or is about to be.
-    pub(super) fn is_tree_doomed(&self) -> bool {
-        self.state().is_tree_doomed()
+    pub(super) fn is_tree_kill_ordered(&self) -> bool {
+        self.state().is_tree_kill_ordered()
     }
 
     /// Returns which processes have to be killed until none is left.
@@ -269,7 +269,7 @@ impl Sentry {
             Order::Deadline(moment) => {
                 let deadline = Tick::from_boot(moment);
                 state.deadline = Some(deadline);
-                state.survey_at = next_survey(deadline);
+                state.survey_at = next_survey_at(deadline);
             }
             Order::Forward(number) => {
                 if let Some(sig) = Sig::from_number(number) {
@@ -308,14 +308,17 @@ impl Sentry {
             self.channel.send(&GuardMessage::Report(Report::Expired));
         }
 
-        if state.held_back_deadline().is_some_and(|at| now >= at) {
-            state.send_held_back();
+        if state
+            .deferred_signals_deadline()
+            .is_some_and(|at| now >= at)
+        {
+            state.send_deferred_signals();
             state.targets.continue_if_stopped();
         }
 
         if state.survey_at.is_some_and(|at| now >= at) {
             state.work.survey = true;
-            state.survey_at = state.deadline.and_then(next_survey);
+            state.survey_at = state.deadline.and_then(next_survey_at);
         }
     }
 
@@ -327,7 +330,7 @@ impl Sentry {
 /// Returns when to list the tree next: after half of the remaining time, so that the tree is known
 /// at the deadline however slow a listing is. A lease that is renewed on time never reaches this
 /// point.
-fn next_survey(deadline: Tick) -> Option<Tick> {
+fn next_survey_at(deadline: Tick) -> Option<Tick> {
     let left = deadline - clock::now();
     if left <= HEAD_START_MAX {
         return None;
@@ -337,47 +340,51 @@ fn next_survey(deadline: Tick) -> Option<Tick> {
 
 impl SentryState {
     /// Returns how long the tree may take to die. Listing the tree takes about as long.
-    fn time_to_die(&self) -> Duration {
+    fn estimated_kill_duration(&self) -> Duration {
         TIME_TO_DIE * u32::try_from(self.processes).unwrap_or(u32::MAX)
     }
 
     /// Returns the deadline, brought forward for a large tree.
     fn kill_at(&self) -> Option<Tick> {
         let deadline = self.deadline?;
-        let head_start = self.time_to_die().min(HEAD_START_MAX);
+        let head_start = self.estimated_kill_duration().min(HEAD_START_MAX);
         Some(deadline - head_start)
     }
 
     /// Returns whether the survey is worth waiting for, for as long as the lease allows. If dblock is
     /// gone, nobody waits for the job's end.
-    fn must_see_whole_tree(&self) -> bool {
+    fn must_wait_for_survey(&self) -> bool {
         self.may_span_namespaces || self.is_dblock_gone
     }
 
-    /// Returns when the signals that are held back are sent without a survey: see the table at the
+    /// Returns when the signals that are deferred are sent without a survey: see the table at the
     /// top of this file.
-    fn held_back_deadline(&self) -> Option<Tick> {
+    fn deferred_signals_deadline(&self) -> Option<Tick> {
         match self.kill {
-            KillProgress::TreeAfterSurvey(since) if self.must_see_whole_tree() => {
+            KillProgress::TreeAfterSurvey(since) if self.must_wait_for_survey() => {
                 self.kill_at().max(Some(since + KILL_DELAY))
             }
             KillProgress::TreeAfterSurvey(since) => Some(since + KILL_DELAY),
-            _ if self.must_see_whole_tree() => None,
-            _ => self.held_back_since.map(|since| since + STOP_SIGNAL_DELAY),
+            _ if self.must_wait_for_survey() => None,
+            _ => self.deferred_since.map(|since| since + STOP_SIGNAL_DELAY),
         }
     }
 
     fn wake_at(&self) -> Option<Tick> {
-        let moments = [self.kill_at(), self.survey_at, self.held_back_deadline()];
+        let moments = [
+            self.kill_at(),
+            self.survey_at,
+            self.deferred_signals_deadline(),
+        ];
         moments.into_iter().flatten().min()
     }
 
-    fn is_tree_doomed(&self) -> bool {
+    fn is_tree_kill_ordered(&self) -> bool {
         self.kill > KillProgress::Group
     }
 
     fn forward(&mut self, sig: Sig, reach: Reach) {
-        if self.is_tree_doomed() {
+        if self.is_tree_kill_ordered() {
             return;
         }
 
@@ -388,12 +395,12 @@ impl SentryState {
                 self.work.stop_signals.push(sig);
             }
             self.work.survey = true;
-            self.held_back_since.get_or_insert_with(clock::now);
+            self.deferred_since.get_or_insert_with(clock::now);
         }
 
-        self.held_back.push((sig, reach));
-        if self.held_back_since.is_none() {
-            self.send_held_back();
+        self.deferred.push((sig, reach));
+        if self.deferred_since.is_none() {
+            self.send_deferred_signals();
         }
     }
 
@@ -403,19 +410,19 @@ impl SentryState {
     }
 
     fn kill_tree(&mut self) {
-        if self.is_tree_doomed() {
+        if self.is_tree_kill_ordered() {
             return;
         }
 
         self.kill = KillProgress::TreeAfterSurvey(clock::now());
         self.targets.include_whole_tree();
 
-        let is_survey_quick = self.time_to_die() < KILL_DELAY;
-        if self.must_see_whole_tree() || is_survey_quick {
+        let is_survey_quick = self.estimated_kill_duration() < KILL_DELAY;
+        if self.must_wait_for_survey() || is_survey_quick {
             self.work.survey = true;
             self.stop_tree();
         } else {
-            self.send_held_back();
+            self.send_deferred_signals();
         }
     }
 
@@ -423,14 +430,14 @@ impl SentryState {
         // After SIGSTOP the job would die of SIGKILL instead of the earlier, held-back signal,
         // which would change its exit status. So it is left running, but only if SIGKILL follows
         // shortly.
-        if self.held_back.is_empty() || self.must_see_whole_tree() {
+        if self.deferred.is_empty() || self.must_wait_for_survey() {
             self.targets.signal_all(libc::SIGSTOP);
         }
     }
 
-    fn send_held_back(&mut self) {
-        self.held_back_since = None;
-        for (sig, reach) in std::mem::take(&mut self.held_back) {
+    fn send_deferred_signals(&mut self) {
+        self.deferred_since = None;
+        for (sig, reach) in std::mem::take(&mut self.deferred) {
             match reach {
                 Reach::Usual => self.targets.forward(sig),
                 Reach::FirstProcess => self.targets.signal_leader(sig),

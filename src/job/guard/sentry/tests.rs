@@ -31,14 +31,14 @@ struct Scene {
 
 impl Scene {
     fn new() -> Self {
-        simulated::enter(Some(Rc::new(RefCell::new(
+        simulated::set_host_of_thread(Some(Rc::new(RefCell::new(
             SimulatedHost::with_only_a_clock(),
         ))));
 
         let first = Probe::start(None);
         let (member, daemon) = (Probe::start(Some(&first)), Probe::start(None));
         let roster = Roster::new();
-        roster.set_listed(&[daemon.entry()]);
+        roster.record_listing(&[daemon.entry()]);
         let targets = Arc::new(Targets::new(first.pid(), roster.clone()));
 
         let (dblock, guard) = Channel::pair().expect("a pair of sockets");
@@ -109,11 +109,11 @@ fn at_the_deadline_the_job_is_stopped_surveyed_and_killed() {
     scene.wake(DEADLINE - 1);
     assert_eq!(scene.signals(), UNTOUCHED);
     assert_eq!(scene.next_wake(), Some(at(DEADLINE)));
-    assert!(!scene.sentry.is_tree_doomed());
+    assert!(!scene.sentry.is_tree_kill_ordered());
 
     assert!(scene.wake(DEADLINE).survey);
     assert_eq!(scene.signals(), STOPPED);
-    assert!(scene.sentry.is_tree_doomed() && scene.must_outlast_whole_tree());
+    assert!(scene.sentry.is_tree_kill_ordered() && scene.must_outlast_whole_tree());
     assert_eq!(scene.sentry.kill_scope(), None);
 
     scene.finish_survey(3);
@@ -147,7 +147,7 @@ fn what_a_late_survey_finds_is_killed_at_once() {
     scene.wake(125);
 
     let found = Probe::start(None);
-    scene.roster.set_listed(&[found.entry()]);
+    scene.roster.record_listing(&[found.entry()]);
     scene.finish_survey(1);
     assert_eq!(found.signals(), "KILL");
 }
@@ -177,7 +177,7 @@ fn what_such_a_survey_finds_is_stopped_until_the_kill() {
     drop(scene.sentry.step());
 
     let found = Probe::start(None);
-    scene.roster.set_listed(&[found.entry()]);
+    scene.roster.record_listing(&[found.entry()]);
     scene.finish_survey(1);
     assert_eq!(found.signals(), "STOP");
 }
@@ -344,7 +344,7 @@ fn stopping_the_leftovers_spares_a_daemon() {
     scene.order(&Order::Kill(Scope::Group), 200);
     assert_eq!(scene.signals(), ["TERM CONT KILL", "TERM CONT KILL", ""]);
     assert_eq!(scene.sentry.kill_scope(), Some(Scope::Group));
-    assert!(!scene.sentry.is_tree_doomed() && !scene.must_outlast_whole_tree());
+    assert!(!scene.sentry.is_tree_kill_ordered() && !scene.must_outlast_whole_tree());
 }
 
 #[test]

@@ -222,8 +222,8 @@ fn a_refused_release_is_not_retried_after_a_request_to_stop() {
 #[test]
 fn dblock_does_not_stop_with_a_job_that_it_has_to_end() {
     let mut machine = running();
-    assert!(machine.is_undisturbed());
+    assert!(machine.runs_without_stop_request());
     drop(machine.step(Event::Signal(Sig::Term), at(500)));
-    assert!(!machine.is_undisturbed());
+    assert!(!machine.runs_without_stop_request());
     assert_eq!(machine.step(Event::JobStopped(Some(20)), at(600)), []);
 }

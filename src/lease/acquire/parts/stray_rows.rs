@@ -34,7 +34,7 @@ impl StrayRows {
 
     /// Looks for our attempts among a key's rows. A duplicated request may be granted long after
     /// the original was answered.
-    pub(crate) fn find_own_in(&mut self, rows: &[Holder]) {
+    pub(crate) fn note_own_attempts_in(&mut self, rows: &[Holder]) {
         for row in rows {
             if self.attempts.contains(&row.grant.owner) && !self.is_own(row) {
                 self.add_own(row.grant.owner.clone());

@@ -34,7 +34,7 @@ use crate::commands::simulated::execute;
 use crate::lock::Now;
 use crate::store::StoreError;
 use crate::store::simulated::{Connection, Database, route_to};
-use crate::system::simulated::{SimulatedHost, enter};
+use crate::system::simulated::{SimulatedHost, set_host_of_thread};
 
 enum Happening {
     Cron {
@@ -100,7 +100,7 @@ pub(super) fn play(scenario: &Scenario) -> Log {
 impl Drop for Player<'_> {
     /// Gives the thread back to this machine, even after a panic.
     fn drop(&mut self) {
-        enter(None);
+        set_host_of_thread(None);
         route_to(None);
     }
 }
@@ -245,7 +245,7 @@ impl<'a> Player<'a> {
         let mut simulated = self.hosts[host].borrow_mut();
         simulated.now = self.now;
         simulated.has_terminal = has_terminal;
-        enter(Some(self.hosts[host].clone()));
+        set_host_of_thread(Some(self.hosts[host].clone()));
         let mut connection = Connection::new(
             self.database.clone(),
             unknown_slots(self.scenario.hosts[host]),

@@ -151,7 +151,7 @@ impl Player<'_> {
         self.now >= self.store_back_at()
             && ledgers.any(|(_, rows)| {
                 let entries = Ledger::read(std::slice::from_ref(rows)).entries();
-                let mut needed = entries.values().map(LedgerEntry::stability_needed);
+                let mut needed = entries.values().map(LedgerEntry::required_stable_time);
                 needed.any(|length| length > millis(12 * HOUR))
             })
     }

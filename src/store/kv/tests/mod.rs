@@ -433,7 +433,7 @@ fn overtaken_waiter_keeps_its_place_only_if_it_is_alive() {
             ahead.look(&first, LookPlan::JOIN).expect("an answer");
         }
         behind
-            .forget_owners_and_dead(&second.key, &[second.id], &view.ahead)
+            .forget_owners_and_dead_waiters(&second.key, &[second.id], &view.ahead)
             .expect("an answer");
 
         let left = ahead.waiters(None).expect("an answer");

@@ -164,7 +164,7 @@ impl ReconnectingClient {
             return;
         }
         if self.dialer.stays_connected.is_none() {
-            self.dialer.stays_connected = self.has_room();
+            self.dialer.stays_connected = self.has_spare_connections();
         }
         if self.dialer.stays_connected == Some(false) {
             self.disconnect();
@@ -172,12 +172,12 @@ impl ReconnectingClient {
     }
 
     /// Returns whether the server has room for an idle connection, if it says.
-    fn has_room(&mut self) -> Option<bool> {
+    fn has_spare_connections(&mut self) -> Option<bool> {
         let queries = ["SELECT @@max_connections", SHOW_CONNECTIONS].map(str::to_owned);
         let results = self.exchange_all(&queries).ok()?;
         let limit = results[0].cell(0)?;
         let connected = results[1].cell(1)?;
-        Some(net::has_room(connected, limit))
+        Some(net::has_spare_connections(connected, limit))
     }
 
     /// Sends a waiter's packet, which may `sleep`. Returns `None` instead of sleeping once the client
@@ -194,7 +194,7 @@ impl ReconnectingClient {
             };
             if !self
                 .activity
-                .may_sleep(open, &packet.statements().join(";\n"))
+                .announce_sleep_unless_cancelled(open, &packet.statements().join(";\n"))
             {
                 return None;
             }
@@ -262,7 +262,8 @@ impl ReconnectingClient {
         }
 
         let expected = SESSION_STATEMENT_COUNT + statements.len();
-        if self.supported_check(check) == ReadOnlyCheck::BeforeAndAfter && answers.len() >= expected
+        if self.read_only_check_if_supported(check) == ReadOnlyCheck::BeforeAndAfter
+            && answers.len() >= expected
         {
             let last_answer = answers.split_off(expected).pop();
             if last_answer.and_then(|answer| answer.cell(0)) != Some(0) {
@@ -291,7 +292,7 @@ impl ReconnectingClient {
         })
     }
 
-    fn supported_check(&self, check: ReadOnlyCheck) -> ReadOnlyCheck {
+    fn read_only_check_if_supported(&self, check: ReadOnlyCheck) -> ReadOnlyCheck {
         if self.lacks.read_only {
             ReadOnlyCheck::Never
         } else {
@@ -316,7 +317,7 @@ impl ReconnectingClient {
     /// the session has accepted its settings.
     fn recover(&mut self, error: &mysql::Error, is_set_up: bool) -> StoreError {
         let server = &self.database.server;
-        let recovery = error::recovery(error);
+        let recovery = error::recovery_for(error);
         let error = error::classify(error, &server.with_only_host(self.dialer.host_index()));
 
         let (keeps_connection, error) = match recovery {
@@ -353,7 +354,7 @@ impl ReconnectingClient {
         let mut has_own_clock = false;
         loop {
             let tried = (self.lacks, node, has_own_clock);
-            let check = self.supported_check(check);
+            let check = self.read_only_check_if_supported(check);
             let needs_primary = check != ReadOnlyCheck::Never;
             let settings =
                 session::session_statements(wait, idle, self.lacks, node, self.need, needs_primary);

@@ -67,7 +67,7 @@ impl ReconnectingClient {
 
         match no_primary.replica_for(self.database.server.replica_reads) {
             Some(replica) if is_read => {
-                self.dialer.begin_with(replica);
+                self.dialer.set_first_host(replica);
                 self.read_replica(statements, longer, &no_primary.error)
             }
             _ => Exchange::failed(no_primary.error),

@@ -19,9 +19,11 @@ pub(super) fn cluster_id(values: &GlobalValues) -> String {
 }
 
 /// Runs the checks that apply to this server.
-pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
+pub(super) fn findings_from_facts(facts: &ServerFacts) -> Vec<Finding> {
     type Check = fn(&ServerFacts) -> Finding;
-    let group_name = facts.get("group_replication_group_name").unwrap_or("");
+    let group_name = facts
+        .global_value("group_replication_group_name")
+        .unwrap_or("");
     let checks: [(Check, bool); _] = [
         (check_version, true),
         (check_writable, true),
@@ -36,7 +38,7 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
             facts.commits_may_time_out() && facts.is_writable(),
         ),
         (
-            replication::unbound_account_finding,
+            replication::read_only_exemption_finding,
             facts.account_ignores_read_only(),
         ),
         (check_galera, is_galera(&facts.values)),
@@ -64,8 +66,8 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
 }
 
 fn check_version(facts: &ServerFacts) -> Finding {
-    let text = facts.get("version").unwrap_or_default();
-    let comment = facts.get("version_comment").unwrap_or_default();
+    let text = facts.global_value("version").unwrap_or_default();
+    let comment = facts.global_value("version_comment").unwrap_or_default();
     let oldest = if facts.is_mariadb() { [10, 5] } else { [5, 7] };
     Finding::fine("version", format!("{text} ({comment})")).warn_if(
         facts.is_older_than(oldest),
@@ -96,10 +98,14 @@ fn check_writable(facts: &ServerFacts) -> Finding {
 }
 
 fn check_durability(facts: &ServerFacts) -> Finding {
-    let flush = facts.get("innodb_flush_log_at_trx_commit").unwrap_or("1");
-    let sync = facts.get("sync_binlog").unwrap_or("1");
+    let flush = facts
+        .global_value("innodb_flush_log_at_trx_commit")
+        .unwrap_or("1");
+    let sync = facts.global_value("sync_binlog").unwrap_or("1");
     // Since 12.3, MariaDB can keep the binary log in InnoDB, and then ignores sync_binlog.
-    let engine = facts.get("binlog_storage_engine").unwrap_or_default();
+    let engine = facts
+        .global_value("binlog_storage_engine")
+        .unwrap_or_default();
     let has_log_file = facts.is_on("log_bin") && !engine.eq_ignore_ascii_case("innodb");
 
     let mut seen = format!("innodb_flush_log_at_trx_commit={flush}");
@@ -117,9 +123,11 @@ fn check_durability(facts: &ServerFacts) -> Finding {
 }
 
 fn check_galera(facts: &ServerFacts) -> Finding {
-    let ready = facts.get("wsrep_ready").unwrap_or("OFF");
-    let status = facts.get("wsrep_cluster_status").unwrap_or("unknown");
-    let size = facts.get("wsrep_cluster_size").unwrap_or("?");
+    let ready = facts.global_value("wsrep_ready").unwrap_or("OFF");
+    let status = facts
+        .global_value("wsrep_cluster_status")
+        .unwrap_or("unknown");
+    let size = facts.global_value("wsrep_cluster_size").unwrap_or("?");
     let seen = format!("Galera, {size} nodes, {status}, wsrep_ready={ready}");
     // An arbitrator counts as a node.
     let voters = facts.number("wsrep_cluster_size");
@@ -131,7 +139,7 @@ fn check_galera(facts: &ServerFacts) -> Finding {
             "list all nodes in the URL, and find out why this one is isolated",
         )
         .warn_if(
-            ignores_majority(facts),
+            ignores_galera_quorum(facts),
             "the node keeps running without a majority: in a partition, both sides grant the same lock",
             "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
         )
@@ -146,8 +154,10 @@ fn check_galera(facts: &ServerFacts) -> Finding {
 }
 
 /// Returns whether a Galera node has an option such as `pc.ignore_sb = true`.
-fn ignores_majority(facts: &ServerFacts) -> bool {
-    let options = facts.get("wsrep_provider_options").unwrap_or_default();
+fn ignores_galera_quorum(facts: &ServerFacts) -> bool {
+    let options = facts
+        .global_value("wsrep_provider_options")
+        .unwrap_or_default();
     options
         .split(';')
         .filter_map(|pair| pair.split_once('='))
@@ -172,7 +182,8 @@ fn check_group(facts: &ServerFacts) -> Finding {
     let is_isolated = member.is_some_and(|member| member.unreachable * 2 >= member.members.max(1));
     let is_offline = member.is_some_and(|member| member.state != "ONLINE");
     let is_sound = member.is_some() && is_single && !is_isolated && !is_offline;
-    let is_eventual = is_sound && facts.get("group_replication_consistency") == Some("EVENTUAL");
+    let is_eventual =
+        is_sound && facts.global_value("group_replication_consistency") == Some("EVENTUAL");
     if is_eventual {
         seen += ", group_replication_consistency=EVENTUAL";
     }
@@ -292,7 +303,7 @@ fn check_rights(facts: &ServerFacts) -> Finding {
         .join("; ");
     let remedy = remedy_for(&facts.unusable);
 
-    if !facts.can_lock() {
+    if !facts.can_use_required_tables() {
         let why = "no lock can be acquired and released";
         return Finding::failure("rights", seen, why, remedy);
     }
@@ -338,7 +349,7 @@ mod tests {
     use crate::store::mysql::facts::{Member, facts};
 
     fn severity(check: &str, facts: &ServerFacts) -> Severity {
-        let findings = judge(facts);
+        let findings = findings_from_facts(facts);
         let found = findings.iter().find(|finding| finding.check == check);
         found.unwrap_or_else(|| panic!("no {check}")).severity
     }

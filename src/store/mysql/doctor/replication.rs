@@ -34,8 +34,8 @@ impl ServerFacts {
 
     /// Returns a value of semi-synchronous replication, which has an old and a new name.
     fn semi_sync_value(&self, name: &str) -> Option<&str> {
-        self.get(&format!("rpl_semi_sync_master_{name}"))
-            .or_else(|| self.get(&format!("rpl_semi_sync_source_{name}")))
+        self.global_value(&format!("rpl_semi_sync_master_{name}"))
+            .or_else(|| self.global_value(&format!("rpl_semi_sync_source_{name}")))
     }
 
     fn semi_sync_timeout(&self) -> Duration {
@@ -64,7 +64,9 @@ pub(super) fn check_replicas(facts: &ServerFacts) -> Finding {
     let clustered = is_galera(&facts.values) || facts.member.is_some();
     let timeout = facts.semi_sync_timeout().as_millis();
     let seen = match (is_synced, clustered) {
-        (true, _) => format!("{count}, semi-synchronous (asynchronous if no replica responds within {timeout} ms)"),
+        (true, _) => format!(
+            "{count}, semi-synchronous (asynchronous if no replica responds within {timeout} ms)"
+        ),
         (false, true) => format!("{count} in a cluster"),
         (false, false) => format!("{count}, asynchronous"),
     };
@@ -102,7 +104,7 @@ pub(super) fn short_timeout_finding(facts: &ServerFacts) -> Finding {
     )
 }
 
-pub(super) fn unbound_account_finding(_: &ServerFacts) -> Finding {
+pub(super) fn read_only_exemption_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "account",
         "read_only does not apply to this account",

@@ -23,14 +23,14 @@ use self::statements::SleepTarget;
 use self::view::{Circumstances, Position};
 use super::client::{ReconnectingClient, SHOW_CONNECTIONS};
 use super::session::UnsupportedSettings;
-use super::sql::{SQL, assertion};
+use super::sql::{SQL, assertion_sql};
 use crate::lock::{Kind, Owner, Request, Waiter};
 use crate::store::queue::{LookPlan, Queue, QueueView, SHORT_SLEEP};
 use crate::store::sql::{Exchange, Handle, LockTable, Packet, Result, SqlClient};
 use crate::store::{StoreError, net};
 use crate::system::wake_socket::WakeSocket;
 
-pub(super) use statements::{pass_queue_lock, take_queue_lock};
+pub(super) use statements::{pass_queue_lock_sql, take_queue_lock_sql};
 
 /// After this many failed sleeps in a row, a waiter only polls. A proxy may not allow them.
 const MAX_FAILED_SLEEPS: u32 = 3;
@@ -100,14 +100,14 @@ impl MysqlQueue {
 
     /// If a request yields to waiters, returns a statement that fails when there are any, so
     /// that the server does not execute the rest of the packet. It takes no locks.
-    pub(super) fn yield_statement(&self, request: &Request) -> Option<String> {
+    pub(super) fn fail_if_waiters_sql(&self, request: &Request) -> Option<String> {
         if !request.yields || !self.is_ordered || !self.sees_waiters {
             return None;
         }
 
-        let which = SQL.is_waiting(Some(&request.key));
+        let which = SQL.is_waiting_sql(Some(&request.key));
         let is_empty = format!("SELECT COUNT(*)=0 FROM dblock_waiter WHERE {which}");
-        Some(assertion("nobody_waits", &is_empty))
+        Some(assertion_sql("nobody_waits", &is_empty))
     }
 
     /// Returns whether the holder keeps the queue lock, to wake the next waiter. The
@@ -128,10 +128,10 @@ impl MysqlQueue {
 
         let mut statements = Vec::new();
         if !self.position.is_unlisted {
-            statements.push(SQL.forget_waiters(waiters));
+            statements.push(SQL.forget_waiters_sql(waiters));
         }
         if self.has_locks {
-            statements.push(statements::release_waiter_lock(own, lacks));
+            statements.push(statements::release_waiter_lock_sql(own, lacks));
         }
         if self.position.has_hidden_sleeps && self.may_hide_sleeps {
             statements.push(statements::RESTORE_SLOW_LOG.to_owned());
@@ -148,14 +148,14 @@ impl MysqlQueue {
         let mut statements = self.removal_statements(waiters, lacks);
         let overtaken = self.shared.forget(waiters);
         if !overtaken.is_empty() {
-            statements.insert(0, statements::pass_over(&overtaken));
+            statements.insert(0, statements::mark_presumed_dead_sql(&overtaken));
         }
         statements
     }
 
     /// Notes that the waiter's row is gone, and wakes waiters on this host that have reached the
     /// front without knowing it. If that fails, they look again after their pause.
-    pub(super) fn note_left(&mut self) {
+    pub(super) fn note_left_queue(&mut self) {
         self.waiter = None;
         let disconnected = std::mem::take(&mut self.position).disconnected;
         if !disconnected.is_empty() {
@@ -217,7 +217,8 @@ impl MysqlQueue {
             let found = statements::read_key_and_queue(exchange.results.remove(handles.select.0))?;
             if let Some(answer) = handles.connected.and_then(|query| exchange.get(query)) {
                 let count = answer.cell(1).unwrap_or(0);
-                self.position.is_server_crowded = !net::has_room(count, found.connections);
+                self.position.is_server_crowded =
+                    !net::has_spare_connections(count, found.connections);
             }
 
             let circumstances = Circumstances {
@@ -246,7 +247,7 @@ impl MysqlQueue {
         let Waiter { key, id, .. } = waiter;
         let position = &self.position;
         let sleep_for =
-            |duration| statements::sleep(key, id, &position.target, duration, client.lacks);
+            |duration| statements::sleep_sql(key, id, &position.target, duration, client.lacks);
         let sleeps = parts.uses_locks && duration.as_secs() > 0;
 
         let mut packet = Packet::default();
@@ -257,7 +258,7 @@ impl MysqlQueue {
         }
         let renewal = parts
             .renews
-            .then(|| packet.push(SQL.upsert_waiter(waiter, None)));
+            .then(|| packet.push(SQL.upsert_waiter_sql(waiter, None)));
         let hides = sleeps && self.may_hide_sleeps && !client.hides_sleeps;
         let hiding = hides.then(|| packet.push(statements::DISABLE_SLOW_LOG));
         if sleeps {
@@ -267,9 +268,9 @@ impl MysqlQueue {
         let checks_room = (parts.renews || position.is_server_crowded) && !position.is_far_back;
         let connected = checks_room.then(|| packet.push(SHOW_CONNECTIONS));
         let select = packet.push(if parts.reads_queue {
-            statements::select_key_and_queue(key, parts.uses_locks, client.lacks)
+            statements::select_key_and_queue_sql(key, parts.uses_locks, client.lacks)
         } else {
-            ReconnectingClient::select_locks(&SQL.matches_keys([key]))
+            ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([key]))
         });
 
         let handles = LookHandles {

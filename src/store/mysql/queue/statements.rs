@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lock::{BLOCK_SLOT, Holder, Key, Owner, millis};
 use crate::store::WAITER_FORGOTTEN;
 use crate::store::mysql::client::ReconnectingClient;
-use crate::store::mysql::session::{UnsupportedSettings, unless_galera};
+use crate::store::mysql::session::{UnsupportedSettings, unless_galera_sql};
 use crate::store::mysql::sql::{SQL, lock_name};
 use crate::store::queue::WaiterAhead;
 use crate::store::sql::{LockTable, Result, StatementResult, join, read_holders};
@@ -27,50 +27,50 @@ pub(super) enum SleepTarget {
 
 /// Takes the waiter's own lock, and then sleeps. The first column is null if the server has no
 /// usable locks, and the last one is 1 if the waiter has got the target's lock.
-pub(super) fn sleep(
+pub(super) fn sleep_sql(
     key: &Key,
     waiter: &Owner,
     target: &SleepTarget,
     duration: Duration,
     lacks: UnsupportedSettings,
 ) -> String {
-    let queue_lock = queue_lock(key);
-    let own_lock = waiter_lock(waiter);
+    let queue_lock = queue_lock_name(key);
+    let own_lock = waiter_lock_name(waiter);
     let seconds = duration.as_secs();
 
-    let mut calls = vec![take_once(&own_lock, 0)];
+    let mut calls = vec![take_lock_unless_held_sql(&own_lock, 0)];
     if *target != SleepTarget::QueueLock {
         // An attempt takes the queue lock even if it fails, and the first waiter needs it.
         calls.push(format!("IFNULL(RELEASE_LOCK({queue_lock}),0)"));
     }
     if seconds > 0 {
         let on_target = match target {
-            SleepTarget::QueueLock => take_once(&queue_lock, seconds),
-            SleepTarget::NextRelease => take_and_pass_on(&queue_lock, seconds),
-            SleepTarget::Waiter(id) => take_and_pass_on(&waiter_lock(id), seconds),
+            SleepTarget::QueueLock => take_lock_unless_held_sql(&queue_lock, seconds),
+            SleepTarget::NextRelease => take_and_release_lock_sql(&queue_lock, seconds),
+            SleepTarget::Waiter(id) => take_and_release_lock_sql(&waiter_lock_name(id), seconds),
         };
         // After a reconnection, the waiter's former session may still have its lock. It takes that
         // over the moment that session ends, or it would pass for dead until its next look.
         let on_own_lock = format!("0*GET_LOCK({own_lock},{seconds})");
-        let has_own_lock = is_held_here(&own_lock);
+        let has_own_lock = is_held_by_session_sql(&own_lock);
         calls.push(format!("IF({has_own_lock},{on_target},{on_own_lock})"));
     }
 
-    let calls = calls.iter().map(|call| if_locks_work(call, lacks));
+    let calls = calls.iter().map(|call| if_user_locks_work_sql(call, lacks));
     format!("SELECT {}", join(calls, ", "))
 }
 
 /// Returns an expression that is `call` where waiters can sleep on user-level locks, and else null.
 /// Those of a Galera node are local to it, and TiDB's `IS_USED_LOCK` waits a second for each lock
 /// of another session.
-fn if_locks_work(call: &str, lacks: UnsupportedSettings) -> String {
+fn if_user_locks_work_sql(call: &str, lacks: UnsupportedSettings) -> String {
     // TiDB evaluates a constant call even in the branch of an `IF` that is not taken.
     if lacks.user_locks {
         return "NULL".to_owned();
     }
 
     // A proxy greets with a version of its own, so the server has to check too.
-    let call = unless_galera(call, lacks);
+    let call = unless_galera_sql(call, lacks);
     format!("IF(@@version LIKE '%-TiDB-%',NULL,{call})")
 }
 
@@ -81,54 +81,63 @@ pub(super) const DISABLE_SLOW_LOG: &str = "SET SESSION long_query_time=3600";
 pub(super) const RESTORE_SLOW_LOG: &str = "SET SESSION long_query_time=DEFAULT";
 
 /// A lock that a session takes twice would have to be released twice.
-fn take_once(name: &str, seconds: u64) -> String {
-    format!("IF({},1,GET_LOCK({name},{seconds}))", is_held_here(name))
+fn take_lock_unless_held_sql(name: &str, seconds: u64) -> String {
+    format!(
+        "IF({},1,GET_LOCK({name},{seconds}))",
+        is_held_by_session_sql(name)
+    )
 }
 
-fn is_held_here(name: &str) -> String {
+fn is_held_by_session_sql(name: &str) -> String {
     format!("IS_USED_LOCK({name})<=>CONNECTION_ID()")
 }
 
-fn take_and_pass_on(name: &str, seconds: u64) -> String {
+fn take_and_release_lock_sql(name: &str, seconds: u64) -> String {
     format!("CASE GET_LOCK({name},{seconds}) WHEN 1 THEN RELEASE_LOCK({name}) WHEN 0 THEN 0 END")
 }
 
 /// Takes the queue lock if it is free.
-pub(in crate::store::mysql) fn take_queue_lock(key: &Key, lacks: UnsupportedSettings) -> String {
-    let lock = take_once(&queue_lock(key), 0);
-    format!("DO {}", if_locks_work(&lock, lacks))
+pub(in crate::store::mysql) fn take_queue_lock_sql(
+    key: &Key,
+    lacks: UnsupportedSettings,
+) -> String {
+    let lock = take_lock_unless_held_sql(&queue_lock_name(key), 0);
+    format!("DO {}", if_user_locks_work_sql(&lock, lacks))
 }
 
 /// Passes the queue lock to the next waiter.
-pub(in crate::store::mysql) fn pass_queue_lock(key: &Key, lacks: UnsupportedSettings) -> String {
-    release(&queue_lock(key), lacks)
+pub(in crate::store::mysql) fn pass_queue_lock_sql(
+    key: &Key,
+    lacks: UnsupportedSettings,
+) -> String {
+    release_lock_sql(&queue_lock_name(key), lacks)
 }
 
 /// Wakes those who sleep on a waiter's lock.
-pub(super) fn release_waiter_lock(waiter: &Owner, lacks: UnsupportedSettings) -> String {
-    release(&waiter_lock(waiter), lacks)
+pub(super) fn release_waiter_lock_sql(waiter: &Owner, lacks: UnsupportedSettings) -> String {
+    release_lock_sql(&waiter_lock_name(waiter), lacks)
 }
 
-fn release(name: &str, lacks: UnsupportedSettings) -> String {
+fn release_lock_sql(name: &str, lacks: UnsupportedSettings) -> String {
     let unlock = format!("RELEASE_LOCK({name})");
-    format!("DO {}", if_locks_work(&unlock, lacks))
+    format!("DO {}", if_user_locks_work_sql(&unlock, lacks))
 }
 
-fn queue_lock(key: &Key) -> String {
+fn queue_lock_name(key: &Key) -> String {
     lock_name("dblock", key)
 }
 
-fn waiter_lock(waiter: &Owner) -> String {
+fn waiter_lock_name(waiter: &Owner) -> String {
     SQL.text_literal(&format!("{WAITER_LOCK}{waiter}"))
 }
 
 /// Ages the rows of waiters until they no longer count. One that is alive after all renews its row,
 /// and has its place again.
-pub(super) fn pass_over(waiters: &[WaiterAhead]) -> String {
+pub(super) fn mark_presumed_dead_sql(waiters: &[WaiterAhead]) -> String {
     format!(
         "UPDATE dblock_waiter SET seen=seen-{} WHERE {}",
         SQL.millis(WAITER_FORGOTTEN),
-        SQL.matches_unchanged_waiters(waiters)
+        SQL.matches_unchanged_waiters_sql(waiters)
     )
 }
 
@@ -157,17 +166,17 @@ pub(super) struct KeyAndQueue {
 ///
 /// No part may scan a table, or `log_queries_not_using_indexes` would log each look. The condition
 /// on `place` is always true. It offers the primary key where most waiters have this key.
-pub(super) fn select_key_and_queue(
+pub(super) fn select_key_and_queue_sql(
     key: &Key,
     checks_locks: bool,
     lacks: UnsupportedSettings,
 ) -> String {
-    let rows = ReconnectingClient::select_locks(&SQL.matches_keys([key]));
-    let is_waiting = SQL.is_waiting(Some(key));
+    let rows = ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([key]));
+    let is_waiting = SQL.is_waiting_sql(Some(key));
     let clock = SQL.clock;
     let session = if checks_locks {
         let name = format!("CONCAT('{WAITER_LOCK}',waiter_id)");
-        if_locks_work(&format!("IS_USED_LOCK({name})"), lacks)
+        if_user_locks_work_sql(&format!("IS_USED_LOCK({name})"), lacks)
     } else {
         "NULL".to_owned()
     };
@@ -181,7 +190,7 @@ pub(super) fn select_key_and_queue(
     )
 }
 
-/// Reads the result of [`select_key_and_queue`], or that of a plain query for the key's rows.
+/// Reads the result of [`select_key_and_queue_sql`], or that of a plain query for the key's rows.
 pub(super) fn read_key_and_queue(result: StatementResult) -> Result<KeyAndQueue> {
     let limits = result.read(|row| row.optional_number("connections"))?;
 

@@ -42,7 +42,7 @@ pub(super) struct Position {
     was_far: bool,
     /// The key's holder, and how many had arrived earlier.
     last_seen: Option<(Owner, usize)>,
-    /// Whether the key has passed this waiter by while it was next: see `follows_server_queue`.
+    /// Whether the key has passed this waiter by while it was next: see `must_follow_server_lock_queue`.
     was_bypassed: bool,
     /// The waiters near the front that may be pausing without a connection.
     pub disconnected: Vec<String>,
@@ -69,7 +69,7 @@ impl Position {
         let all = &found.waiters;
         let index = all.iter().position(|other| other.id == *waiter);
         let earlier = &all[..index.unwrap_or(all.len())];
-        let is_far = self.note_distance(&found, earlier.len());
+        let is_far = self.decide_whether_to_disconnect(&found, earlier.len());
         let sleeps = can_sleep && !is_far;
         let has_lock = index.is_some_and(|index| all[index].has_lock);
 
@@ -85,11 +85,11 @@ impl Position {
         };
 
         let follows_server =
-            sleeps && self.follows_server_queue(has_queue_lock, &found.rows, earlier);
+            sleeps && self.must_follow_server_lock_queue(has_queue_lock, &found.rows, earlier);
         let (target, pace) = if follows_server {
             (SleepTarget::QueueLock, Pace::Back)
         } else {
-            choose_target(earlier, place)
+            choose_sleep_target(earlier, place)
         };
         let is_first = target == SleepTarget::QueueLock;
         self.target = target;
@@ -134,7 +134,7 @@ impl Position {
     /// Returns whether the waiter has to go by the server's own queue for the queue lock, where each
     /// timeout costs the place. Older versions and accounts without the table of waiters do, and
     /// would pass the key among themselves for as long as more of them arrive.
-    fn follows_server_queue(
+    fn must_follow_server_lock_queue(
         &mut self,
         has_queue_lock: bool,
         rows: &[Holder],
@@ -154,7 +154,7 @@ impl Position {
 
     /// Returns whether the waiter should not keep a connection, because so many are ahead or the
     /// server has no room. On a small server, half of the connections are left to other clients.
-    fn note_distance(&mut self, found: &KeyAndQueue, earlier: usize) -> bool {
+    fn decide_whether_to_disconnect(&mut self, found: &KeyAndQueue, earlier: usize) -> bool {
         let connected = (found.connections / 2).clamp(2, MAX_CONNECTED_WAITERS) as usize;
         self.disconnected = found
             .waiters
@@ -172,7 +172,7 @@ impl Position {
 }
 
 /// Returns what a waiter sleeps on, and how long, given the waiters that have arrived before it.
-fn choose_target(earlier: &[ListedWaiter], place: Place) -> (SleepTarget, Pace) {
+fn choose_sleep_target(earlier: &[ListedWaiter], place: Place) -> (SleepTarget, Pace) {
     let connected: Vec<_> = earlier.iter().filter(|other| other.has_lock).collect();
     if let Some(behind_front) = connected.len().checked_sub(FRONT_WAITERS) {
         let further_ahead = connected[behind_front / 3];

@@ -100,7 +100,7 @@ fn collation_statements(client: &mut ReconnectingClient) -> Result<Vec<String>> 
     // and shows the remaining statements.
     for want in TABLES.iter().rev() {
         if let Some(table) = read_table_schema(client, &want.name)? {
-            statements.extend(restore_collations(want, &table));
+            statements.extend(restore_collations_sql(want, &table));
         }
     }
     Ok(statements)
@@ -108,7 +108,7 @@ fn collation_statements(client: &mut ReconnectingClient) -> Result<Vec<String>> 
 
 /// Returns the statement that gives each column with another collation its definition of `schema.sql`.
 /// `CONVERT TO` will not do, because a table has columns in both ASCII and UTF-8.
-fn restore_collations(want: &TableSchema, table: &TableSchema) -> Option<String> {
+fn restore_collations_sql(want: &TableSchema, table: &TableSchema) -> Option<String> {
     let mut changes = Vec::new();
     for column in &want.columns {
         if let Some(found) = table.column(&column.name)
@@ -188,7 +188,9 @@ pub(in crate::store::mysql) fn inspect_tables(
 
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
-pub(in crate::store::mysql) fn check_tokens(client: &mut ReconnectingClient) -> Result<()> {
+pub(in crate::store::mysql) fn check_tokens_not_exhausted(
+    client: &mut ReconnectingClient,
+) -> Result<()> {
     let next_token = read_table_schema(client, LOCKS)?
         .and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok())
         .unwrap_or(0);

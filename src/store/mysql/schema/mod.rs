@@ -18,7 +18,8 @@ mod tests;
 mod upgrade;
 
 pub(super) use check::{
-    MissingColumns, SchemaHandles, check_tokens, inspect_tables, judge_schema, push_schema_queries,
+    MissingColumns, SchemaHandles, check_tokens_not_exhausted, inspect_tables, judge_schema,
+    push_schema_queries,
 };
 pub(super) use definition::{HISTORY, LOCKS, NO_COLUMN, SCHEMA, has_column};
 pub(super) use script::script;

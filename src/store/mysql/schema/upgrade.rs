@@ -1,6 +1,6 @@
 //! Creating the tables, and adding what those of an earlier version lack.
 
-use super::check::{check_tokens, inspect_tables};
+use super::check::{check_tokens_not_exhausted, inspect_tables};
 use super::definition::{SCHEMA, TABLES, quote_identifier, read_table_schema};
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::sql::{self, Addition, SqlClient, split_statements};
@@ -23,7 +23,7 @@ struct Comparison {
     suffices: bool,
 }
 
-fn compare(client: &mut ReconnectingClient) -> Result<Comparison> {
+fn compare_with_expected_schema(client: &mut ReconnectingClient) -> Result<Comparison> {
     let mut found = Comparison {
         unseen: Vec::new(),
         additions: Vec::new(),
@@ -56,7 +56,7 @@ fn compare(client: &mut ReconnectingClient) -> Result<Comparison> {
 pub(in crate::store::mysql) fn pending_upgrade(
     client: &mut ReconnectingClient,
 ) -> Result<Option<Finding>> {
-    let found = compare(client)?;
+    let found = compare_with_expected_schema(client)?;
     if found.additions.is_empty() {
         return Ok(sql::partly_checked_finding(&found.unseen));
     }
@@ -79,7 +79,7 @@ pub(in crate::store::mysql) fn init(client: &mut ReconnectingClient) -> Result<I
         unseen,
         additions,
         suffices,
-    } = compare(client)?;
+    } = compare_with_expected_schema(client)?;
     let all_exist = unseen.is_empty();
 
     let mut steps = split_statements(SCHEMA);
@@ -107,12 +107,12 @@ pub(in crate::store::mysql) fn init(client: &mut ReconnectingClient) -> Result<I
         Err(other) => return Err(other),
     };
 
-    match check_tokens(client) {
+    match check_tokens_not_exhausted(client) {
         Ok(()) => Ok(state),
         Err(StoreError::Schema(_)) => {
             // This sets the counter to the number after the largest token in the table.
             client.ask("ALTER TABLE dblock_lock AUTO_INCREMENT=1")?;
-            check_tokens(client)?;
+            check_tokens_not_exhausted(client)?;
             Ok(Initialized::Repaired)
         }
         Err(other) => Err(other),

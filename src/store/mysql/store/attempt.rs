@@ -7,7 +7,7 @@ use crate::store::mysql::group::{GroupMembership, GroupNeed};
 use crate::store::mysql::locks::{self, WriterExclusion};
 use crate::store::mysql::queue;
 use crate::store::mysql::schema::{self, SchemaHandles};
-use crate::store::mysql::session::{IS_IN_TRANSACTION, unless_galera};
+use crate::store::mysql::session::{IS_IN_TRANSACTION, unless_galera_sql};
 use crate::store::mysql::sql::{ASSERTION_FAILED, BEGIN, COMMIT, SQL};
 use crate::store::parts::Locks;
 use crate::store::sql::{
@@ -63,17 +63,18 @@ impl MysqlStore {
         let described = (self.checked == CheckedTables::Nothing)
             .then(|| schema::push_schema_queries(&mut packet));
         if !request.former.is_empty() {
-            packet.push(SQL.delete_locks(&SQL.matches_owners(key, &request.former)));
+            packet.push(SQL.delete_locks_sql(&SQL.matches_owners_sql(key, &request.former)));
         }
         let nobody_waits = self
             .queue
-            .yield_statement(request)
+            .fail_if_waiters_sql(request)
             .map(|sql| packet.push(sql));
         let no_writer = exclusion
             .as_ref()
             .map(|exclusion| packet.push(&exclusion.check));
 
-        let [lock, delete_if_free, insert] = locks::take_slot(request, success, &self.missing);
+        let [lock, delete_if_free, insert] =
+            locks::take_slot_statements(request, success, &self.missing);
         let begin = packet.push(BEGIN);
         if let Some(exclusion) = exclusion {
             packet.extend(exclusion.statements);
@@ -82,23 +83,25 @@ impl MysqlStore {
         let expired = if self.history == HistoryMode::Off {
             None
         } else {
-            let is_expired = SQL.is_expired(key, request.slot);
-            Some(packet.push(ReconnectingClient::select_locks(&is_expired)))
+            let is_expired = SQL.is_expired_sql(key, request.slot);
+            Some(packet.push(ReconnectingClient::select_locks_sql(&is_expired)))
         };
         packet.push(delete_if_free);
         let insert = packet.push(insert);
         let is_intact = packet.push(IS_IN_TRANSACTION);
         let commit = packet.push(COMMIT);
 
-        let rows = packet.push(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
+        let rows = packet.push(ReconnectingClient::select_locks_sql(
+            &SQL.matches_keys_sql([key]),
+        ));
         let is_reliable = if self.client.has_reliable_transactions.is_none() {
-            let is_not_galera = unless_galera("1", self.client.lacks);
+            let is_not_galera = unless_galera_sql("1", self.client.lacks);
             Some(packet.push(format!("SELECT {is_not_galera}")))
         } else {
             None
         };
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
-            packet.push(queue::take_queue_lock(key, self.client.lacks));
+            packet.push(queue::take_queue_lock_sql(key, self.client.lacks));
         }
 
         let handles = AttemptHandles {
@@ -142,7 +145,7 @@ impl MysqlStore {
                 // Delete by owner alone, because the table's keys are unreliable. The schema error
                 // is returned even if this fails.
                 let own = format!("owner_id={}", SQL.text_literal(request.owner.as_str()));
-                self.client.ask(SQL.delete_locks(&own)).ok();
+                self.client.ask(SQL.delete_locks_sql(&own)).ok();
             }
             let missing = verdict.map_err(|fault| fault.explain(&mut self.client))?;
             self.checked = CheckedTables::Locks;
@@ -181,7 +184,7 @@ impl MysqlStore {
             self.client.disconnect();
         }
         if exchange.error_code_at(handles.insert) == Some(locks::NO_TOKEN) {
-            schema::check_tokens(&mut self.client)?;
+            schema::check_tokens_not_exhausted(&mut self.client)?;
         }
         exchange.answer(handles.commit)?;
 
@@ -199,15 +202,15 @@ impl MysqlStore {
 
     /// Acquires the lease, unless the slot's lease only seems expired. A holder running version 0.1
     /// locks a row, so the user-level lock just taken does not exclude it.
-    pub(super) fn acquire_beside_row_lock(&mut self, request: &Request) -> Result<Acquired> {
+    pub(super) fn acquire_unless_legacy_holder(&mut self, request: &Request) -> Result<Acquired> {
         let key = &request.key;
         let slot = request.slot;
-        let expired = self
-            .client
-            .ask(ReconnectingClient::select_locks(&SQL.is_expired(key, slot)))?;
+        let expired = self.client.ask(ReconnectingClient::select_locks_sql(
+            &SQL.is_expired_sql(key, slot),
+        ))?;
         if !expired.rows.is_empty()
             && let Some(row_lock) = &mut self.row_lock
-            && row_lock.is_held_by_old_host(key, slot)
+            && row_lock.is_held_by_legacy_version(key, slot)
         {
             let rows = self.holders(Some(key))?;
             return Ok(Acquired::Busy(sql::show_as_held(rows, slot)));
@@ -259,7 +262,7 @@ impl MysqlStore {
         let waits: Vec<_> = found
             .iter()
             .filter(|row| row.slots != request.terms.slots && row.state == State::Expired)
-            .map(|row| locks::await_fence(&row.grant))
+            .map(|row| locks::await_fence_sql(&row.grant))
             .collect();
         let answer = Acquired::from_grant(grant, request, found);
         if let Acquired::Granted(grant) = &answer
@@ -277,14 +280,14 @@ impl MysqlStore {
         };
 
         // By primary key, because a search by owner would wait for the fence too.
-        let deletion = SQL.delete_locks(&SQL.matches_grant(grant));
+        let deletion = SQL.delete_locks_sql(&SQL.matches_grant_sql(grant));
         self.client.ask(deletion).map_err(sql::error_after_grant)?;
         Err(error)
     }
 
     /// Reads a key's rows once the server has applied all earlier commits of its cluster.
     fn latest_holders(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        let query = ReconnectingClient::select_locks(&SQL.matches_keys([key]));
+        let query = ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([key]));
         let rows = self
             .client
             .with_group_need(GroupNeed::Latest, |client| client.ask(query))?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::client::ReconnectingClient;
 use super::database::Database;
 use super::group::GroupNeed;
-use super::queue::{MysqlQueue, pass_queue_lock};
+use super::queue::{MysqlQueue, pass_queue_lock_sql};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, MissingColumns, NO_COLUMN};
 use super::sql::{BEGIN, COMMIT, NOW, SQL};
@@ -95,9 +95,9 @@ impl MysqlStore {
 
     fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let mut packet = Packet::default();
-        let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(ReconnectingClient::select_locks(
-            &SQL.matches_keys([&grant.key]),
+        let renewal = packet.push(SQL.renew_sql(grant, ttl, revive));
+        let rows = packet.push(ReconnectingClient::select_locks_sql(
+            &SQL.matches_keys_sql([&grant.key]),
         ));
         // The cleanup comes last, because it matters less and the release would do it too. A writer
         // that renews its intent is still waiting.
@@ -109,7 +109,7 @@ impl MysqlStore {
             }
         }
         if let Some(entry) = &self.state.predecessor {
-            packet.push(self.insert_entry(entry));
+            packet.push(self.insert_entry_sql(entry));
         }
 
         let exchange = self
@@ -117,7 +117,7 @@ impl MysqlStore {
             .with_group_need(GroupNeed::Online, |client| client.exchange(&packet));
         if exchange.get(cleaned_up).is_some() {
             if leaves_queue {
-                self.queue.note_left();
+                self.queue.note_left_queue();
             }
             self.state.predecessor = None;
         }
@@ -163,7 +163,7 @@ impl Locks for MysqlStore {
             return Ok(Acquired::Busy(sql::show_as_held(rows, request.slot)));
         }
 
-        let answer = self.acquire_beside_row_lock(request);
+        let answer = self.acquire_unless_legacy_holder(request);
         let has_lease = matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)));
         if !has_lease && let Some(row_lock) = &mut self.row_lock {
             row_lock.release();
@@ -193,15 +193,15 @@ impl Locks for MysqlStore {
             return Ok(());
         }
 
-        let mut packet = vec![SQL.delete_locks(&SQL.matches_owners(key, owners))];
+        let mut packet = vec![SQL.delete_locks_sql(&SQL.matches_owners_sql(key, owners))];
         let passes_queue_lock = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
         if passes_queue_lock {
-            packet.push(pass_queue_lock(key, self.client.lacks));
+            packet.push(pass_queue_lock_sql(key, self.client.lacks));
         }
         packet.extend(self.queue.leave_statements(owners, self.client.lacks));
 
         self.client.exchange_all(&packet)?;
-        self.queue.note_left();
+        self.queue.note_left_queue();
         if passes_queue_lock {
             self.client.set_queue_lock(false);
         }
@@ -209,15 +209,15 @@ impl Locks for MysqlStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let query = ReconnectingClient::select_locks(&SQL.matches_keys(key));
+        let query = ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql(key));
         read_holders(&self.client.ask(query)?)
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
         self.client.dialer.peek_deadline = Some(deadline);
-        let answer = self
-            .client
-            .ask(ReconnectingClient::select_locks(&SQL.matches_keys([key])));
+        let answer = self.client.ask(ReconnectingClient::select_locks_sql(
+            &SQL.matches_keys_sql([key]),
+        ));
         self.client.dialer.peek_deadline = None;
         read_holders(&answer.ok()?).ok()
     }
@@ -227,14 +227,14 @@ impl Locks for MysqlStore {
     }
 
     fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        let statement = locks::block(key, duration, claimant);
+        let statement = locks::block_sql(key, duration, claimant);
         self.client
             .with_group_need(GroupNeed::Online, |client| client.ask(statement))?;
         Ok(())
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let delete_any = SQL.delete_locks(&SQL.matches_slot(key, BLOCK_SLOT));
+        let delete_any = SQL.delete_locks_sql(&SQL.matches_slot_sql(key, BLOCK_SLOT));
         let delete_in_force = format!("{delete_any} AND expire_at>{NOW}");
         let answers = self.client.exchange_all(&[delete_in_force, delete_any])?;
         Ok(answers[0].affected > 0)
@@ -272,20 +272,20 @@ impl QueueStore for MysqlStore {
 
 impl Admin for MysqlStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
-        let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
+        let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free_sql(true));
         let query = format!(
             "{} LIMIT {SWEEP_BATCH_SIZE}",
-            ReconnectingClient::select_locks(&is_over)
+            ReconnectingClient::select_locks_sql(&is_over)
         );
         let found = self.client.select(&[query], read_row)?;
 
         // One commit for all, because each one delays renewals. The lock table comes
         // last, so that nobody waits for its rows as long as this takes.
-        let mut statements = SQL.sweep(keep).to_vec();
+        let mut statements = SQL.sweep_statements(keep).to_vec();
         for (row, _) in &found {
             // By primary key, because a search would lock the rows of others.
-            let which = format!("{} AND {is_over}", SQL.matches_grant(&row.grant));
-            statements.push(SQL.delete_locks(&which));
+            let which = format!("{} AND {is_over}", SQL.matches_grant_sql(&row.grant));
+            statements.push(SQL.delete_locks_sql(&which));
         }
         let counts = self.transact(statements)?;
 
@@ -301,7 +301,7 @@ impl Admin for MysqlStore {
             let mut insertions = Vec::new();
             for row in &swept.expired {
                 let entry = Entry::reported_by_others(row, Ending::Expired, None);
-                insertions.push(self.insert_entry(&entry));
+                insertions.push(self.insert_entry_sql(&entry));
             }
             self.transact(insertions)?;
         }
@@ -350,7 +350,7 @@ impl Admin for MysqlStore {
 impl Drop for MysqlStore {
     /// After `dblock acquire`, this client neither rests nor renews nor releases.
     fn drop(&mut self) {
-        self.record_predecessor();
+        self.record_replaced_lease_end();
     }
 }
 
@@ -363,7 +363,7 @@ impl Link for MysqlStore {
     }
 
     fn rest(&mut self) {
-        self.record_predecessor();
+        self.record_replaced_lease_end();
         self.client.disconnect_if_crowded();
     }
 
@@ -372,7 +372,7 @@ impl Link for MysqlStore {
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.client.dialer.take_connected()
+        self.client.dialer.take_connection_report()
     }
 
     fn needs_disconnect(&self) -> bool {
@@ -414,15 +414,15 @@ impl SqlStore for MysqlStore {
         self.history != HistoryMode::Off
     }
 
-    fn insert_entry(&self, entry: &Entry) -> String {
-        history::insert_entry(entry, None, &self.missing)
+    fn insert_entry_sql(&self, entry: &Entry) -> String {
+        history::insert_entry_sql(entry, None, &self.missing)
     }
 
-    fn select_keys(after: Option<&Key>, limit: u32) -> String {
-        history::select_keys(after, limit)
+    fn select_keys_sql(after: Option<&Key>, limit: u32) -> String {
+        history::select_keys_sql(after, limit)
     }
 
-    fn mark_for_trimming() -> String {
+    fn enable_trimming_sql() -> String {
         schema::ENABLE_TRIMMING.to_owned()
     }
 

@@ -31,7 +31,7 @@ struct PreparedRelease {
 
 impl PreparedRelease {
     /// Reads the history entries that are old enough to trim. A query that has failed is skipped.
-    fn old_entries(&self, exchange: &Exchange) -> Vec<Entry> {
+    fn read_entries_to_trim(&self, exchange: &Exchange) -> Vec<Entry> {
         let mut old = Vec::new();
         for &query in &self.entries_to_trim {
             if let Some(answer) = exchange.get(query) {
@@ -68,14 +68,17 @@ impl MysqlStore {
             return Ok(Released::NotHeld);
         }
         if !released && let End::Finished { succeeded } = end {
-            released = self.client.execute(&SQL.close_lease(grant, succeeded))? > 0;
+            released = self
+                .client
+                .execute(&SQL.end_lease_keeping_row_sql(grant, succeeded))?
+                > 0;
         }
 
         if let Some(entry) = entry {
             if released {
                 self.note_release(&grant.key, entry);
             }
-            let old = release.old_entries(&exchange);
+            let old = release.read_entries_to_trim(&exchange);
             // After a failure, a later release tries again.
             self.client.trim(old, entry, self.state.retention).ok();
         }
@@ -88,7 +91,7 @@ impl MysqlStore {
         })
     }
 
-    /// Sends a release until it is committed, or [`Self::recover`] gives up.
+    /// Sends a release until it is committed, or [`Self::recover_for_retry`] gives up.
     fn send_release(
         &mut self,
         last: Option<&LastRecords<'_>>,
@@ -105,7 +108,7 @@ impl MysqlStore {
             let Err(error) = exchange.answer(release.commit.unwrap_or(release.ending)) else {
                 return Ok((release, exchange));
             };
-            if !self.recover(&release, &exchange, &error) {
+            if !self.recover_for_retry(&release, &exchange, &error) {
                 return Err(error);
             }
         }
@@ -122,15 +125,15 @@ impl MysqlStore {
         if self.history == HistoryMode::On {
             if let Some(entry) = entry {
                 let context = last.and_then(|last| last.context);
-                entries.push(history::insert_entry(entry, context, &self.missing));
+                entries.push(history::insert_entry_sql(entry, context, &self.missing));
             }
             if let Some(predecessor) = &self.state.predecessor {
-                entries.push(self.insert_entry(predecessor));
+                entries.push(self.insert_entry_sql(predecessor));
             }
         }
         let has_entries = !entries.is_empty();
         let has_records = last.is_some();
-        let is_transaction = (has_entries || has_records) && self.client.can_combine();
+        let is_transaction = (has_entries || has_records) && self.client.can_combine_writes();
 
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
@@ -145,7 +148,7 @@ impl MysqlStore {
             .into_iter()
             .map(|entry| packet.push(entry))
             .collect();
-        let deletion = SQL.delete_locks(&SQL.is_freed_by(grant, end));
+        let deletion = SQL.delete_locks_sql(&SQL.is_freed_by_sql(grant, end));
         let ending = match last {
             Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, deletion),
             None => packet.push(deletion),
@@ -153,7 +156,7 @@ impl MysqlStore {
         let commit = is_transaction.then(|| packet.push(COMMIT));
 
         if self.queue.keeps_queue_lock() {
-            packet.push(queue::pass_queue_lock(&grant.key, self.client.lacks));
+            packet.push(queue::pass_queue_lock_sql(&grant.key, self.client.lacks));
         }
         // A client that returns a lease that it must not use continues to wait.
         if end != End::Dropped {
@@ -162,7 +165,7 @@ impl MysqlStore {
 
         let mut entries_to_trim = Vec::new();
         if has_entries && let Some(keep) = sql::age_to_trim(self.state.retention) {
-            for query in SQL.select_oldest(&grant.key, keep) {
+            for query in SQL.oldest_entries_queries(&grant.key, keep) {
                 entries_to_trim.push(packet.push(query));
             }
         }
@@ -179,7 +182,7 @@ impl MysqlStore {
 
     /// Cleans up after a release that has failed, and returns whether to retry at once. A history
     /// that fails is left out, because it must not keep the lock held.
-    fn recover(
+    fn recover_for_retry(
         &mut self,
         release: &PreparedRelease,
         exchange: &Exchange,

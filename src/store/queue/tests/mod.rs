@@ -351,7 +351,7 @@ fn a_waiter_outwaits_the_sleep_and_the_renewals_of_each_rival() {
             for place in 0..150 {
                 let view = key.view(place);
                 let asleep = timers::look_interval(&view, rival);
-                let deferring = asleep.min(timers::deferring_interval(&view));
+                let deferring = asleep.min(timers::interval_while_yielding(&view));
                 let (first_sign, next_sign) = match view.wake {
                     Wake::ByServer { .. } => (asleep, deferring),
                     // Where all are alike, a waiter without a connection may be overtaken.

@@ -56,7 +56,7 @@ struct ScriptedStore {
 
 impl ScriptedStore {
     fn showing(view: QueueView) -> Self {
-        simulated::enter(Some(Rc::new(RefCell::new(
+        simulated::set_host_of_thread(Some(Rc::new(RefCell::new(
             SimulatedHost::with_only_a_clock(),
         ))));
         Self {
@@ -332,7 +332,7 @@ fn how_long_a_waiter_sleeps_and_defers() {
         };
         let found = [
             timers::look_interval(&view, demand),
-            timers::deferring_interval(&view),
+            timers::interval_while_yielding(&view),
         ];
         assert_eq!(found, [asleep, deferring].map(millis), "{pace:?} {ahead}");
     }
