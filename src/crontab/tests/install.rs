@@ -90,7 +90,7 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily report 2>&1 | grep -v fine >>log                => OneHost ends in grep
         @daily cd /opt && ./careful.sh                         => OneHost with pgrep
         @daily bash /opt/wary.sh                               => OneHost with ps
-        @daily dblock alert                                    => Unchanged has dblock"#;
+        @daily dblock alert                                    => Unchanged already uses dblock"#;
     for (text, expected) in cases(table) {
         let (placement, reason) = expected.split_once(' ').expect(expected);
         let proposal = proposals(&text).remove(0);

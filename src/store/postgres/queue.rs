@@ -94,7 +94,7 @@ impl PostgresQueue {
     }
 
     /// Adds the removal of the waiter to a packet, if it may still have a row. The result is
-    /// for [`wake_locally()`].
+    /// for [`wake_local_waiters()`].
     pub(super) fn push_waiter_removal(&mut self, key: &Key, packet: &mut Packet) -> Option<Handle> {
         let overtaken = self.shared.leave();
         let id = self.shown_as.as_ref()?;
@@ -287,7 +287,7 @@ fn mark_presumed_dead_sql(waiters: &[WaiterAhead]) -> String {
 }
 
 /// Commits what a packet has so far, and then wakes the first waiter. The result is for
-/// [`wake_locally()`], and also names the next ones, which need time to log in.
+/// [`wake_local_waiters()`], and also names the next ones, which need time to log in.
 pub(super) fn push_commit_and_wake(key: &Key, packet: &mut Packet) -> Handle {
     begin_housekeeping(packet);
     packet.push(format!(

@@ -207,7 +207,7 @@ fn fails_after_the_run(store: &TestStore) {
     outside(&fields.join(":"))
         .run()
         .code(77)
-        .one_line(&["has ended"]);
+        .one_line(&["has exited"]);
     gate.open();
     next.wait().code(0).quiet();
 }

@@ -192,7 +192,7 @@ fn input_comes_out_unchanged_on_any_error() {
         .shell("dblock crontab <\"$1\" | cmp - \"$1\"")
         .arg("sh")
         .arg(&file);
-    call.run().code(0).says(&["unchanged", "at most"]);
+    call.run().code(0).says(&["unchanged", "is limited to"]);
 }
 
 #[test]
