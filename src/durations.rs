@@ -90,7 +90,7 @@ pub(crate) fn advice_on_months(text: &str) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{text} counts in months: write m for minutes, or mo for months"
+        "{text} counts in months: write m for minutes, or mo if you do mean months"
     ))
 }
 

@@ -61,6 +61,6 @@ pub(super) fn is_alternating_kind(
 pub(super) fn describe(entry: &LedgerEntry) -> String {
     let needed = format_duration(entry.required_stable_time());
     format!(
-        "the problem comes and goes, so it is considered over only after {needed} without a recurrence"
+        "the problem comes and goes, so it counts as over only after {needed} without a recurrence"
     )
 }

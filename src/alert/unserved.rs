@@ -98,7 +98,7 @@ fn due_covered_by_other_command(
     let missed = schedule.due_times_hidden_by_last_success(from)?;
 
     let headline = format!(
-        "the job itself had no success {}; another command has succeeded under its key: {}",
+        "the job itself had no success {}; only a different command has succeeded under its key: {}",
         format_missed_times(missed, facts.now),
         shown_command(&other.command)
     );

@@ -69,7 +69,7 @@ impl StrayWord {
         };
         let why = format!(
             "{switch} takes no value, so '{word}' would run in place of the job: {remedy}, or put \
-             -- before it if it is the job"
+             -- before it if it really is the job"
         );
         Some(clap::Error::raw(ErrorKind::InvalidValue, why))
     }
@@ -85,7 +85,7 @@ impl StrayWord {
             // The word itself may be a secret, such as the URL of a ping.
             Self::AfterText { option } => Some(format!(
                 "{option} takes one word, so the next word runs as the job: put quotes around the \
-                 whole value, or put -- before that word if it is the job"
+                 whole value, or put -- before that word if it really is the job"
             )),
         }
     }

@@ -29,8 +29,8 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
         );
     } else if has_history && keep > kept_by_runs {
         session.console.advise(&format_args!(
-            "if this store trims its history, runs delete entries after {}; to keep more, set \
-             history-keep in the configuration file of every host",
+            "if this store trims its history, runs delete entries after {}; to keep them longer, \
+             set history-keep in the configuration file of every host",
             output::format_duration(kept_by_runs)
         ));
     }

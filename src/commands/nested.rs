@@ -110,7 +110,7 @@ impl EnclosingLease<'_> {
             (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),
             // Do not suggest `--reentrant` for `acquire`: the script would get no lease of its own.
             _ if claim.kind == Kind::Acquire => endless.to_owned(),
-            _ => format!("{endless}; --reentrant runs the command under that lease"),
+            _ => format!("{endless}; use --reentrant to run the command under that lease"),
         };
         let why = format!("\"{key}\" is held by the enclosing job, {detail}");
         Err(Refused::busy(claim, why, self.row.as_ref()))

@@ -256,8 +256,8 @@ fn check_directory_access(variable: &str, environment: &Environment) -> Result<(
                 directory.display()
             );
             let why = format!(
-                "{variable} names a directory that this user may not enter; correct {variable}, or \
-                 set DBLOCK_CONFIG to the file, such as {SYSTEM_FILE}"
+                "{variable} points to a directory that this user may not enter; correct \
+                 {variable}, or set DBLOCK_CONFIG to the file, such as {SYSTEM_FILE}"
             );
             Err(invalid_value(&what, why))
         }

@@ -105,18 +105,18 @@ pub(super) fn check_url(url: &str) -> Option<&'static str> {
 
     if has_repeated_login(parts) {
         Some(
-            "everything before the last '@' is one login: write the login once, as in //USER@a,b; \
-             within the login, write ',' as %2C",
+            "everything before the last '@' is read as one login: write the login once, as in \
+             //USER@a,b; within the login, write ',' as %2C",
         )
     } else if parts.path.contains([',', ';', '@']) {
         Some(
-            "everything after the first '/' is one path: write the path once, after the last host; \
-             within the path, write ',' as %2C, ';' as %3B and '@' as %40",
+            "everything after the first '/' is read as one path: write the path once, after the \
+             last host; within the path, write ',' as %2C, ';' as %3B and '@' as %40",
         )
     } else if has_two_values && !last_values.contains_key("host") {
         Some("a parameter has two values, and only the last one is used: remove one of them")
     } else if has_remote_host && last_values.contains_key("socket") {
-        Some("it names both a host and a socket, and only the socket is used: remove one")
+        Some("it specifies both a host and a socket, and only the socket is used: remove one")
     } else {
         None
     }

@@ -310,8 +310,8 @@ impl Sources {
         }
         if layer.schema.is_some() {
             layer.advice.push(format!(
-                "{origin}: the schema in the URL does not separate locks, which are always in \
-                 the schema dblock; use another database, or other keys"
+                "{origin}: the schema in the URL does not separate locks, because they always go \
+                 into the schema dblock; use another database, or other keys"
             ));
         }
 

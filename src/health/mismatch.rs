@@ -84,8 +84,8 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 format_duration(*interval),
                 list_times(runs, now)
             );
-            let step = "make --every match the scheduler, or have the scheduler start it less often; \
-                        a run is skipped only in the first half of the interval";
+            let step = "make --every match the scheduler, or have the scheduler start it less \
+                often; dblock skips a run only in the first half of the interval";
             (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Jobs(jobs) => {
@@ -117,7 +117,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 .join(", ");
             let (what, step) = if *have_same_fields {
                 let step =
-                    MismatchStep::without_grace("give all hosts, or their crontabs, the same zone");
+                    MismatchStep::without_grace("give all hosts, or their crontabs, the same time zone");
                 ("zone", step)
             } else {
                 let step = MismatchStep {
@@ -151,15 +151,16 @@ fn advice_for_start_times(
 ) -> MismatchStep {
     let Some(delay) = delay else {
         return MismatchStep::without_grace(
-            "make --every match the scheduler; or start the job at the same times on all \
-             hosts, and put those times in --every as a cron expression",
+            "make --every match the scheduler. Or start the job at the same times on all hosts, \
+             and put those times in --every as a cron expression",
         );
     };
 
     let mut steps = Vec::new();
     if let Some(offset) = offset.map(format_utc_offset) {
         steps.push(format!(
-            "the times would match at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
+            "the times would match at {offset}: begin --every with CRON_TZ= and the scheduler's \
+             time zone"
         ));
     }
 

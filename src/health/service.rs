@@ -94,7 +94,7 @@ fn diagnose_down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     );
     let mut step = if has_exited_at_once(run) {
         format!(
-            "check its command on {}: one that exits when its work is done needs --every, and a \
+            "check its command on {}: a job that exits when its work is done needs --every, and a \
              daemon has to stay in the foreground",
             run.host
         )

@@ -166,7 +166,7 @@ impl<'a> Rerun<'a> {
             && !facts.is_held()
         {
             let step = format!(
-                "check how far the job got on {host}; with --at-most-once, no host runs it again"
+                "check how far the job got on {host}; because of --at-most-once, no host runs it again"
             );
             return with_at_most_once_choices(
                 facts,

@@ -47,7 +47,7 @@ pub(crate) fn explain_skip(
         }
         SkipReason::AlreadyStarted { host } => {
             let why = format!(
-                "it was already started on {host}, and has --at-most-once; see '{}'",
+                "it was already started on {host}, and --at-most-once allows no second run; see '{}'",
                 command_for_key("status", key)
             );
             explain_not_run(key, start, &why)

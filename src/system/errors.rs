@@ -21,7 +21,7 @@ pub fn describe(error: &io::Error) -> String {
         Errno::EROFS => "the file system is read-only; choose another directory",
         Errno::ENOSPC | Errno::EDQUOT => "the disk or the quota is full; free some space",
         Errno::EMFILE => "too many files are open; raise the limit (ulimit -n, LimitNOFILE=)",
-        Errno::EIO => "the disk reports an error; see the kernel's log (dmesg)",
+        Errno::EIO => "the disk reports an error; see the kernel log (dmesg)",
         other => return other.desc().to_lowercase(),
     }
     .to_owned()

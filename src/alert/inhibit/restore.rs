@@ -143,7 +143,7 @@ impl Restore<'_> {
         {
             let due = state.job.next_due(success.at);
             headline += &format!(
-                "; it was due again at {}, and it is not known whether it ran",
+                "; it was due again at {}, and dblock can't tell whether it ran",
                 facts.format_time(due)
             );
         }

@@ -46,8 +46,8 @@ fn advice_on_extra_fields(fields: &[&str]) -> String {
     let without_seconds = fields[1..6].join(" ").replace('?', "*");
     let without_year = fields[..5].join(" ").replace('?', "*");
     format!(
-        "crontab has five fields; if the first is seconds, as in Quartz and Spring, write \
-         '{without_seconds}'; if the last is the year, as in AWS, write '{without_year}'; check the \
-         weekday too, because 0 means Sunday here"
+        "a crontab entry has five time fields. If your first field is seconds, as in Quartz and \
+         Spring, write '{without_seconds}'; if the last is the year, as in AWS, write \
+         '{without_year}'; check the weekday too, because 0 means Sunday here"
     )
 }

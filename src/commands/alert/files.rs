@@ -54,8 +54,8 @@ impl OutageMark {
     pub(super) fn set(&self, since: HostTime, console: Console) {
         if !self.0.write(&since.unix_millis().to_string()) {
             console.warn(
-                &"warning: every run will report this outage; set XDG_STATE_HOME to a writable \
-                  directory",
+                &"warning: every run will report this outage again; to prevent that, set \
+                    XDG_STATE_HOME to a writable directory",
             );
         }
     }

@@ -52,7 +52,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     // take that for the end of the job.
     if let Ok(Some(meant)) = running_job_key_for_short_name(&mut session, key) {
         let text = format!(
-            "\"{meant}\" is running, and is not blocked; if you mean that job, use its whole key"
+            "\"{meant}\" is running, and is not blocked; if you meant that job, use its whole key"
         );
         // Without a history, an idle job without a schedule looks just as unknown.
         if has_history(&mut session, key) {

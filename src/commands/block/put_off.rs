@@ -45,7 +45,8 @@ pub(super) fn report_delayed_runs(
         [] => return,
         [(due, state)] if only_key.is_some() => format!(
             "the run due at {} is only postponed: a waiting host will start it when the block \
-             ends; to drop it, block with --for {}, or run '{} --reason TEXT' once it is due",
+             ends; to skip that run, block with --for {}, or run '{} --reason TEXT' once it is \
+             due",
             format_time_with_zone(*due, state.job.now),
             format_duration_option(block_duration_to_drop_run(*due, state)),
             command_for_key("resolve", state.job.key())
@@ -57,7 +58,7 @@ pub(super) fn report_delayed_runs(
                 .collect();
             format!(
                 "these runs are only postponed, and waiting hosts will start them when the block \
-                 ends: {}; to drop one, run '{}' once it is due",
+                 ends: {}; to skip one of them, run '{}' once it is due",
                 list_first_names(&names),
                 Suggester::current().command("resolve KEY --reason TEXT")
             )

@@ -98,8 +98,8 @@ fn declared_job(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
 pub(super) fn describe_doubt(key_doubt: &KeyDoubt, key: &Key) -> String {
     match key_doubt {
         KeyDoubt::Twin(twin) => format!(
-            "the store has \"{twin}\" with the same name and times; if that is the same job on \
-             another host, it runs twice"
+            "the store already has \"{twin}\" with the same name and times; if that is the same \
+             job on another host, it runs twice"
         ),
         KeyDoubt::Taken => format!(
             "another crontab has declared \"{key}\" too; if these are two jobs, only one of them runs"
@@ -126,7 +126,7 @@ pub(super) fn remedy_for_doubt(
         KeyDoubt::Twin(_) => {
             let retire = command_for_key("retire", &job.key);
             format!(
-                "in that case, on every host, make the commands identical, {how}; then run: {retire}"
+                "in that case, make the commands identical on every host, {how}; then run: {retire}"
             )
         }
         KeyDoubt::Taken => format!("in that case {how}, on each host"),

@@ -165,7 +165,8 @@ impl Stores<'_> {
         for job in jobs.iter().filter(|job| job.launch.is_none()) {
             let key = &job.key;
             inspection.remarks.insert(format!(
-                "\"{key}\" is not declared, because its store is known only when its line runs"
+                "\"{key}\" is not declared, because dblock can't tell which store it uses until \
+                 the entry runs"
             ));
         }
         Ok(inspection)
@@ -395,7 +396,7 @@ fn with_advice_for_cron(error: Error, account: &Account, file: &str) -> Error {
 
     let advised = match phrases::shell_advice(&text) {
         Some((problem, ShellAdvice::SetPassword)) => format!(
-            "{problem}put the password into a file that only this user can read, and the line \
+            "{problem}put the password into a file that only this user can read, and add the line \
              password-file = \"PATH\" at the top of the configuration file, such as {file}; \
              {no_variables}"
         ),

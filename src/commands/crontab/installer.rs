@@ -297,8 +297,8 @@ impl Installer<'_> {
         for line in &draft.annotated_skips {
             self.dialogue.blank_line();
             self.dialogue.say(&format!(
-                "the skip on line {line} gets a comment naming its entry; that way, removing the entry \
-                 won't make the skip apply to the next job"
+                "the skip on line {line} gets a comment naming its entry, so that it won't apply \
+                 to the next job if you remove that entry"
             ));
         }
 
@@ -579,13 +579,14 @@ impl Installer<'_> {
             clauses.push(declare::remedy_for_doubt(key_doubt, job, self.name));
         } else if is_clash {
             clauses.push(format!(
-                "if you treat it as another job, it gets the key {other_key}; if \
-                 it is really the same job, it then runs twice"
+                "if you treat it as a different job, it gets the key {other_key}; if it is really \
+                 the same job, it then runs twice"
             ));
         } else {
             clauses
-                .push("if it is the same job, it gets that key, and needs the same command".into());
-            clauses.push("if it is another job, it keeps its own key, and both run".into());
+                .push("if they are the same job, this line will use that key, and the commands \
+                    must match".into());
+            clauses.push("if they are different jobs, this line keeps its own key, and both run".into());
         }
         self.dialogue
             .ignoring_quiet_option()

@@ -24,7 +24,7 @@ pub(super) fn convert_options<'a>(
     if let Some(url) = &args.store.url
         && masking::has_password(&url.to_string_lossy())
     {
-        let why = "every user can see a password in a line's --url; use password-file";
+        let why = "every user can see a password that is given in --url; use password-file instead";
         return Err(ConfigError::Usage(why.to_owned()));
     }
 

@@ -56,7 +56,7 @@ pub(super) fn check_writers_form_one_cluster(hosts: &[(String, String)]) -> Opti
             "{} all accept writes, but are not one cluster",
             names.join(", ")
         ),
-        "two jobs that use different hosts can hold the same lock at the same time",
+        "two runs that connect to different hosts can hold the same lock at the same time",
         "make all but the primary read-only, or name only the primary in the URL",
     ))
 }
@@ -75,7 +75,7 @@ pub(super) fn check_hosts_share_one_database(findings: &[Finding]) -> Option<Fin
             "{} and {} belong to different clusters",
             first.host, stranger.host
         ),
-        "each cluster has its own locks, so two jobs can hold the same one",
+        "each cluster has its own locks, so two runs can hold the same lock",
         "list only one primary and its standbys in the URL",
     ))
 }
@@ -97,8 +97,8 @@ pub(super) fn check_clock_offset(offset: Offset, ttl: Ttl) -> Finding {
         Finding::warning(
             "clock",
             observed,
-            "leases are not affected, because only the server's clock counts; but jobs started by \
-             this host's clock start early or late, and times in tables will look wrong",
+            "leases are not affected, because only the server's clock counts, but this host \
+             starts its jobs early or late, and times in tables will look wrong",
             "synchronize both hosts with the same time servers (chrony, ntpd)",
         )
     } else {
@@ -156,7 +156,7 @@ pub(super) fn check_latency(trial: Trial, ttl: Ttl) -> Finding {
 
     let remedy = "use a longer --ttl: at least ten times the duration of a call";
     if slowest >= limit {
-        let why = "a renewal that takes longer fails, and the job is stopped";
+        let why = "if a renewal takes longer than that, it fails and the job is stopped";
         Finding::failure("latency", observed, why, remedy)
     } else if slowest * 2 >= limit {
         let why = "under load a renewal may exceed this limit, and the job is stopped";
@@ -212,7 +212,7 @@ fn check_ttl_setting(
     };
 
     let observed = format!(
-        "{origin}: a ttl of {} allows {} for a {what}, and one took {}",
+        "{origin}: a ttl of {} allows {} for a {what}, but one took {}",
         humantime::format_duration(ttl.get()),
         humantime::format_duration(store_call_timeout(ttl)),
         format_millis(duration),
@@ -236,7 +236,7 @@ fn check_grant_time(grant: Duration, connect_timeout: Duration) -> Option<Findin
         format!(
             "logging in and acquiring a lock took {grant} together, and connect-timeout is {limit}"
         ),
-        "a run without --every may give up with status 69, before its job starts",
+        "a run without --every may give up with status 69 before its job starts",
         "raise connect-timeout to at least twice that time",
     ))
 }
@@ -376,8 +376,8 @@ pub(super) fn absent_preferred_host_warnings(schedules: &[ScheduleState]) -> Vec
                 list_first_names(&keys)
             )),
             "a job may not find the files that another job left on a different host",
-            "if that host is up, check for a typo: compare the name with what hostname(1) prints there; \
-             a job that runs separately on each host needs --prefer ''",
+            "if that host is up, check for a typo by comparing the name with what hostname(1) \
+             prints there; a job that runs separately on each host needs --prefer ''",
         ));
     }
     findings

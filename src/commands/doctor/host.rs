@@ -189,9 +189,9 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
     }
     advice_by_store_kind(
         endpoint,
-        "check the password, and see 'dblock config show' for the account; if it lacks \
-         privileges, an administrator has to run the statements of 'dblock init --print-sql'; \
-         if those statements create the account, run the command in their last line too",
+        "check the password, and see 'dblock config show' for the account. If it lacks \
+         privileges, an administrator has to run the statements of 'dblock init --print-sql'; for \
+         a new account, run the command in their last line too",
         "check the URL and the account with 'dblock config show'",
     )
 }

@@ -114,7 +114,7 @@ pub(super) fn still_locked_warning(row: &Holder, session: &LockingSession) -> St
     let LockingSession { id, show, end } = session;
     format!(
         "warning: session {id} on the database server still locks \"{}\", for up to {}; if {} is \
-         dead, find that session with '{show}', and end it with '{end}'",
+         dead, find that session with '{show}' and end it with '{end}'",
         row.grant.key,
         format_duration(row.remaining),
         row.claimant.host

@@ -125,7 +125,8 @@ fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, 
     {
         let head_start = output::format_exact_duration(start.delay_for_preferred_hosts());
         console.info(&format_args!(
-            "waiting {head_start} to let the preferred hosts go first, unless the job is already done"
+            "waiting {head_start} so that the preferred hosts can go first, unless the job is \
+             already done"
         ));
     }
 }

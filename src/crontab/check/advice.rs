@@ -61,7 +61,7 @@ fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNo
         let (why, remedy) = match why_alerts_are_discarded(job)? {
             Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above it"),
             Discarded::VariableInMailto => (
-                "cron does not expand the variable in MAILTO, unless it is a recent cronie",
+                "cron does not expand the variable in MAILTO, except for recent versions of cronie",
                 "write the address there",
             ),
             Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
@@ -95,11 +95,11 @@ fn check_unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Line
 fn check_stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let text = if job.is_directive_stray && LockedCommand::parse(job).is_some() {
-            "this comment is for a removed or commented-out entry, so it has no effect on any locked entry; \
-             delete it, or if it is meant for the next job, move it down"
+            "this comment is for a removed or commented-out entry, so it has no effect on any \
+             locked entry; delete it, or move it down if it is meant for the next job"
         } else if job.skip_owner.is_missing() && !mentions_dblock(job) {
-            "the entry for this skip was removed, so the skip now makes the next job run on every host; \
-             delete it, or if it is meant for that job, move it down"
+            "the entry for this skip was removed, so the skip now makes the next job run on every \
+             host; delete it, or move it down if it is meant for that job"
         } else {
             return None;
         };
@@ -128,7 +128,7 @@ fn check_ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
         && let Some(line) = lines.find(|line| line.job.ignored_cron_tz().is_some())
     {
         notes.push(line.job.note(
-            "BusyBox's crond ignores CRON_TZ, and starts the entries by the host's time zone; \
+            "BusyBox's crond ignores CRON_TZ, and starts the entries in the host's time zone; \
              write their times in that zone, and remove CRON_TZ",
         ));
     }
@@ -146,7 +146,7 @@ fn check_options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item =
         given.retain(|name| locked.option(name).is_some());
         let advice = advice_on_missing_every(&given)?;
         Some(job.note(format!(
-            "{advice}, unless the settings have 'every' for this key"
+            "{advice}, unless the settings define 'every' for this key"
         )))
     })
 }

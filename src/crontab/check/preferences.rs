@@ -89,8 +89,8 @@ fn unmatched_host_warning(setting: &str, list: &str, host: &dyn CronHost) -> Opt
         "it is not a host name"
     };
     Some(format!(
-        "{name} in {setting} matches no host, because {why}; write the names that hostname(1) prints, \
-         with commas between them"
+        "{name} in {setting} matches no host, because {why}; use the names that hostname(1) \
+         prints, separated by commas"
     ))
 }
 

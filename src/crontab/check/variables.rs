@@ -28,7 +28,7 @@ fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
         // crontab(1) refuses it.
         None if format == Format::System => Some("write \"\" for an empty value"),
         Some(quote @ ('"' | '\'')) if !ends_at_closing_quote(value, quote) => Some(
-            "put the whole value into one pair of quotes, and any comment on a line of its own",
+            "put the whole value inside one pair of quotes, and put any comment on a line of its own",
         ),
         _ => None,
     }

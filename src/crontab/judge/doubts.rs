@@ -67,7 +67,7 @@ impl fmt::Display for Doubt {
             ),
             Self::LooksForItself(program) => write!(
                 f,
-                "it looks for a copy of itself with {program}, and may find dblock and do nothing"
+                "it looks for a copy of itself with {program}, so it may find dblock and do nothing"
             ),
         }
     }

@@ -142,7 +142,7 @@ impl<'a> JobLine<'a> {
         let (tokens, cut) = read_command(rest, format)?;
         let end = tokens.last().ok_or("the job has no command")?.span.end;
         if rest.starts_with('*') {
-            return Err("a job has five time fields, and this one has more");
+            return Err("a job has five time fields, but this one has more");
         }
 
         let (head, after) = whole.split_at(content.len() - rest.len());

@@ -179,7 +179,7 @@ pub(crate) fn notes_on_undeclarable_jobs(table: &Table<'_>) -> Vec<LineNote> {
         if has_undeclared_job && matches!(times_of(job), Ok(Some(_))) {
             notes.push(job.note(
                 "a job is not declared, because dblock cannot tell its --key and --every from the \
-                 line; the job and any schedule change are recorded at its next run",
+                 line; it will be recorded, with any change of schedule, when it next runs",
             ));
         }
     }

@@ -59,8 +59,8 @@ pub(in crate::crontab) fn likely_usage_error(
         (ErrorKind::InvalidValue | ErrorKind::ValueValidation, Some(option)) => {
             format!("with the crontab's variables, '{option}' has no valid value")
         }
-        _ => "with the crontab's variables, its arguments are invalid; check their values, and that a \
-              value with spaces is in double quotes in the entry".to_owned(),
+        _ => "with the crontab's variables, its arguments are invalid; check their values, and \
+            put double quotes around any variable whose value has spaces".to_owned(),
     })
 }
 

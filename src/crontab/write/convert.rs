@@ -202,8 +202,8 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
     if is_undecided && !keys.is_chosen_by_user(&key) && is_certainly_host_local(job) {
         let text = format!(
-            "left to each host, because it only affects that host; to run it on one, put \
-             '# dblock: --key {key}' above it"
+            "left to each host, because it only affects the host that runs it; to run it on one, \
+             put '# dblock: --key {key}' above it"
         );
         changes.add_note(job, text);
         return Ok(());
@@ -290,7 +290,7 @@ fn align_line(
     if let Some(every) = corrected.as_ref().or(without_zone.as_ref()) {
         summary = format!("--every is now '{every}'");
         if without_zone.is_some() {
-            summary += "; convert all hosts between two runs, or the job may run twice";
+            summary += "; convert all hosts before its next run, or the job may run twice";
         }
         wanted.insert("every", format!("--every {}", quoted(every)));
     }

@@ -55,9 +55,10 @@ pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
         Doubt::NamesHost => format!("to run it on one host, remove the host name, {CONVERT_AFTER_EDIT}; other hosts may not recognize the name, so give the same answer on each of them"),
         Doubt::OwnTest => format!("if any host can do the job, let dblock choose the host: remove the host check, {CONVERT_AFTER_EDIT}"),
         Doubt::TestOfResult => "if that program is the job, lock it by putting '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
-        Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and lets it overlap; {UNSEEN_FAILURES}"),
+        Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and \
+            lets its runs overlap; {UNSEEN_FAILURES}"),
         Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
-        Doubt::DatedRelease => "let the deployment write the line below".to_owned(),
+        Doubt::DatedRelease => "have your deployment write the line below".to_owned(),
         Doubt::EndsIn(_) => format!("use {ACCEPT_FILTER} to treat that as success; dblock still won't see failures earlier in the pipeline"),
         Doubt::LooksForItself(_) => {
             "remove that search from the script, since the lock replaces it".to_owned()
@@ -120,7 +121,7 @@ pub(in crate::crontab) fn remedy_for_converted_job(doubt: Doubt) -> String {
             )
         }
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
-            "have the tool that writes this line add dblock, with a key of your own".to_owned()
+            "have the tool that writes this line add dblock, with a key that you choose".to_owned()
         }
         Doubt::ProbablyHostLocal(_) => format!("if each host has to run it, {TAKE_OUT_OF_LOCK}"),
         Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult => {

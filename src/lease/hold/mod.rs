@@ -479,7 +479,7 @@ impl HeldLease {
                 self.phase = LeasePhase::Held;
             } else {
                 let took = humantime::format_duration(took);
-                let why = format!("the database took {took} to answer, too long for this TTL");
+                let why = format!("the database took {took} to answer, which is too long for this TTL");
                 self.reject(why, now);
             }
         }

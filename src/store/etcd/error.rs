@@ -15,7 +15,7 @@ const HEALTH_ADVICE: &str = "check 'etcdctl endpoint health --cluster'";
 
 /// Advice for a port without the gateway.
 const PORT_ADVICE: &str =
-    "name the client port (2379), or the port in --listen-client-http-urls if that option is set";
+    "use the client port (2379), or the port in --listen-client-http-urls if that option is set";
 
 /// How many characters of an unknown reason are quoted.
 const MAX_QUOTED_CHARS: usize = 120;
@@ -92,7 +92,7 @@ pub(super) fn login_failure(server: &Server, error: &io::Error) -> ConnectFailur
     let scheme = if server.tls.is_required() {
         "if it has no TLS, write etcd:// in place of etcds://"
     } else {
-        "if it requires TLS, write etcds:// in place of etcd://"
+        "if the server requires TLS, write etcds:// instead of etcd://"
     };
 
     let cause = FailureKind::from_io_error(error);
@@ -133,7 +133,7 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
             no_login("the user or the password is wrong; check 'dblock config show'")
         }
         INVALID if says("user name") => no_login(&format!(
-            "it requires an account; put a user into the URL, and {SET_PASSWORD}"
+            "it requires an account; add a user to the URL, and {SET_PASSWORD}"
         )),
         FORBIDDEN => denied(
             "denies access: grant the account a role that may read and write keys with the prefix \
@@ -143,15 +143,15 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
             denied("allows too few operations in a transaction: raise --max-txn-ops to 128")
         }
         _ if refusal.status == 404 && !says("etcdserver") => denied(
-            "does not answer under /v3/: name the client port (2379) of an etcd 3.4 or newer, \
-             started without --enable-grpc-gateway=false",
+            "does not answer under /v3/: use the client port (2379) of etcd 3.4 or newer, and \
+             don't start it with --enable-grpc-gateway=false",
         ),
         0 if says("CommonName") => denied(
-            "has authentication enabled, so its gateway refuses a client certificate with a common name: use \
-             one without a common name (ssl-cert)",
+            "has authentication enabled, so its gateway refuses a client certificate with a \
+             common name: set ssl-cert to one that has none",
         ),
         0 if says("HTTPS") => Unreachable(format!(
-            "{server} requires TLS: write etcds:// in place of etcd://"
+            "{server} requires TLS: write etcds:// instead of etcd://"
         )),
         0 => Unavailable(format!(
             "{server} returned HTTP {}; this doesn't look like etcd: check the proxy if there is \
@@ -174,7 +174,7 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
 /// Returns the text for a refusal that only the server's administrator can fix.
 fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
     let slow = "got no answer from its cluster in time";
-    let replace = "replace the member that 'etcdctl alarm list' names";
+    let replace = "replace the member that 'etcdctl alarm list' shows";
     let known = [
         ("timed out", slow, HEALTH_ADVICE),
         ("deadline exceeded", slow, HEALTH_ADVICE),

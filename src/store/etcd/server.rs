@@ -165,7 +165,7 @@ impl KvBackend for EtcdBackend {
         loop {
             let range = self.0.ask("kv/range", &request)?;
             if range.more && range.kvs.is_empty() {
-                let text = "the server reports more keys, but returns none";
+                let text = "the server says that there are more keys, but returns none";
                 return Err(StoreError::Unavailable(text.to_owned()));
             }
             pairs.extend(range.kvs);

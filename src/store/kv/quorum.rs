@@ -150,8 +150,8 @@ impl<C: KvBackend> Quorum<C> {
             if let Some(process) = server.cells.process_id()
                 && !seen.insert(process)
             {
-                let why = "the URL names the same server more than once: 'quorum' needs \
-                           independent servers";
+                let why = "the URL lists the same server more than once: 'quorum' needs \
+                    independent servers";
                 return Err(Denied(why.to_owned()));
             }
         }

@@ -51,12 +51,12 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         1040 => Again.with_advice("raise max_connections, or find out which clients are using them"),
         1203 | 1226 => Again.with_advice("raise the account's limits with ALTER USER"),
         1205 => Held.with_advice(
-            "something is locking dblock's tables, such as a backup, perhaps the job itself: run \
-             'dblock doctor'",
+            "something is locking dblock's tables, such as a backup, or perhaps the job itself: \
+             run 'dblock doctor'",
         ),
         1123 if message.contains("group_replication") => Held.with_advice(
-            "this member of a replication group is not online: list all members in the URL; to \
-             continue without a group that was stopped on purpose, run UNINSTALL PLUGIN group_replication",
+            "this member of a replication group is not online: list all members in the URL. If \
+             the group was stopped on purpose, run UNINSTALL PLUGIN group_replication",
         ),
 
         1792 | 1836 => read_only,
@@ -82,7 +82,8 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         1130 => Denied.with_advice("create an account that may log in from this host"),
         1251 => Denied.with_advice("give the account another authentication plugin"),
         // To hide that an account does not exist, MySQL 8.4 may name a plugin that it has not loaded.
-        1524 => Denied.with_advice("check the user's name, and if it is right, give the account another authentication plugin"),
+        1524 => Denied.with_advice("check the user name; if it is right, switch the account to \
+            another authentication plugin"),
         1665 => Denied.with_advice("set binlog_format to ROW or MIXED"),
         1698 => Denied
             .with_advice(phrases::USE_PASSWORD_OR_SWITCH_USER),

@@ -147,8 +147,8 @@ pub(crate) fn no_primary_message(
 pub(super) fn resolve_error(name: &str, error: &io::Error) -> StoreError {
     let why = match error.raw_os_error() {
         Some(_) => errors::describe(error),
-        None if is_timeout(error) => "no answer in time; check the name servers".to_owned(),
-        None => "no address was found; check the name and the name servers".to_owned(),
+        None if is_timeout(error) => "no answer in time; check your DNS servers".to_owned(),
+        None => "no address was found; check the host name and your DNS servers".to_owned(),
     };
     Unreachable(format!("cannot look up the host {name}: {why}"))
 }

@@ -59,8 +59,8 @@ impl ServerAddress {
         let length = path.len();
         if length > SOCKET_MAX {
             let why = format!(
-                "the path has {length} bytes, and a Unix socket allows {SOCKET_MAX}: create a \
-                 symbolic link to its directory"
+                "the path has {length} bytes, but a Unix socket allows only {SOCKET_MAX}: create \
+                 a symbolic link to its directory"
             );
             return Err(fields.invalid_value(Field::Socket, &why));
         }

@@ -131,7 +131,7 @@ fn check_durability(facts: &ServerFacts) -> Finding {
     }
     Finding::fine("durability", format!("fsync={fsync}")).warn_if(
         !facts.has_fsync,
-        "a power failure loses commits, so a held lock can be granted again",
+        "a power failure loses commits, so a lock that is held can be granted again",
         "set fsync=on",
     )
 }
@@ -141,7 +141,7 @@ fn check_replication(facts: &ServerFacts) -> Finding {
         return Finding::warning(
             "replication",
             "the account cannot see the standbys",
-            "a failover to an asynchronous standby can grant a held lock again",
+            "a failover to an asynchronous standby can grant a lock that is already held",
             "run 'dblock doctor' with an account that may read pg_stat_replication",
         );
     };
@@ -167,7 +167,7 @@ fn check_replication(facts: &ServerFacts) -> Finding {
         )
         .warn_if(
             is_asynchronous,
-            "a failover can lose commits, so a held lock can be granted again",
+            "a failover can lose commits, so a lock that is held can be granted again",
             "set synchronous_standby_names, and promote only a synchronous standby;\n\
              with Patroni, set both synchronous_mode and synchronous_mode_strict;\n\
              or let the jobs check their fencing tokens when they write",
@@ -300,7 +300,7 @@ fn check_rights(facts: &ServerFacts) -> Finding {
         let why = "locks cannot be acquired, released or cleaned up";
         return Finding::failure("rights", seen, why, remedy);
     }
-    let why = "locks work, but the order of waiters or the history is not kept";
+    let why = "locks work, but waiters are not served in order, or the history is not kept";
     Finding::warning("rights", seen, why, remedy)
 }
 

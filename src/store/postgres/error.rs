@@ -124,7 +124,7 @@ const SEE_LOG: &str = "see the server's log";
 const SEE_POOL: &str = "check the server, and any pool in between";
 const LOGIN: &str = "check the user and the password";
 const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
-                           (sslmode=require), or scram-sha-256 in its pg_hba.conf";
+    (sslmode=require), or set scram-sha-256 in its pg_hba.conf";
 
 /// Pgpool-II reports every failed login as an authentication failure. These texts in the error's
 /// detail identify an outage.
@@ -160,7 +160,7 @@ const STATES: &[(&str, &str, ErrorClass, &str)] = &[
     ("08P01", "SSL required", ErrorClass::Denied, "set sslmode=require"),
     ("08P01", "startup parameter", ErrorClass::Denied, "remove it from the URL"),
     ("08", "", ErrorClass::Gone, SEE_POOL),
-    ("25006", "", ErrorClass::ReadOnly, "name the primary in the URL, or list all hosts"),
+    ("25006", "", ErrorClass::ReadOnly, "put the primary in the URL, or list all hosts"),
     ("28P01", "", ErrorClass::Denied, LOGIN),
     ("28", "not permitted to log in", ErrorClass::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
     ("28", "role \"", ErrorClass::Denied, "name another user, or see 'dblock init --print-sql'"),

@@ -21,8 +21,8 @@ use crate::store::tls::{self, Certificate};
 /// The SQLSTATE of a connection that pg_hba.conf rejects.
 const REJECTED: Option<&str> = Some("28000");
 
-const UNBOUND: &str = "offers no login with channel binding, which channel_binding requires; it \
-                       needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
+const UNBOUND: &str = "offers no login with channel binding, which channel_binding requires; the \
+    server needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
 const NO_DIRECT_TLS: &str = "it does not answer a login that begins in plain text, and dblock \
                              does not support sslnegotiation=direct; connect to the server itself, \
                              or to a proxy that works with sslnegotiation=postgres";
@@ -77,7 +77,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     if all.address.host_count() > 1
         && is_read_only(&mut open).map_err(|fault| fault.login_failure(&host))?
     {
-        let why = format!("none of {all} accepts writes: all are read-only; add the primary");
+        let why = format!("none of {all} accepts writes: all are read-only; add the primary to the URL");
         return Err(ConnectFailure {
             error: StoreError::ReadOnly(why),
             cause: FailureKind::Replica,

@@ -456,8 +456,8 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
                 let why = without_advice(&why);
                 let owner = quote_identifier(user(&client.database.server));
                 return Err(StoreError::Denied(format!(
-                    "{why}; the tables must be in the schema dblock, so ask an administrator \
-                     for: CREATE SCHEMA dblock AUTHORIZATION {owner}"
+                    "{why}; the tables must be in the schema dblock, so ask an administrator to \
+                     run: CREATE SCHEMA dblock AUTHORIZATION {owner}"
                 )));
             }
             Err(other) => return Err(other),

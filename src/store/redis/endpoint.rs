@@ -48,7 +48,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let options = parse_options(fields)?;
     let is_quorum = fields.is_on(Field::Quorum)?;
     if is_quorum && server.address.host_count() < 3 {
-        let why = "a quorum of two servers cannot survive a failure: name three or five hosts";
+        let why = "a quorum of two servers cannot survive a failure: list three or five hosts";
         return Err(fields.invalid_value(Field::Quorum, &why));
     }
 

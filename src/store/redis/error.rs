@@ -36,7 +36,7 @@ const MEANINGS: &[KnownRefusal] = &[
     ("DB index", Denied, "has no database with this number: correct the URL"),
     ("WRONGTYPE", Schema, "has another program's data under 'dblock:': use another database number"),
     ("READONLY|MASTERDOWN|UNBLOCKED|replica instances", ReadOnly,
-        "is a replica: name the primary in the URL"),
+        "is a replica: put the primary in the URL"),
     ("OOM", Transient, "is full: raise its maxmemory"),
     ("MISCONF", Transient, "cannot save its data, and refuses all writes: check its disk"),
     ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start the missing replicas"),
@@ -74,7 +74,7 @@ pub(super) fn unanswered_login_error(server: &Server, error: &io::Error) -> Stor
     let advice = if server.tls.is_required() {
         "check the port, and write redis:// if it has no TLS"
     } else {
-        "check the port, and write rediss:// if it has TLS"
+        "check the port, and use rediss:// if the server uses TLS"
     };
     match (net::login_error(server, error), error.kind()) {
         (lasting @ Denied(_), _) => lasting,

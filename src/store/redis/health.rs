@@ -52,7 +52,7 @@ pub(super) fn check_can_keep_locks(
 ) -> Result<(), StoreError> {
     if info_value(info, "sentinel_masters").is_some() {
         return Err(StoreError::Denied(format!(
-            "{peer} is a Sentinel: name the primary and its replicas in the URL instead"
+            "{peer} is a Sentinel: list the primary and its replicas in the URL instead"
         )));
     }
     if server.is_examined {
@@ -61,7 +61,7 @@ pub(super) fn check_can_keep_locks(
 
     if is_replica(info) {
         return Err(StoreError::Unreachable(format!(
-            "{peer} is a replica, and no primary answers: check that the URL names all servers"
+            "{peer} is a replica, and no primary answers: check that the URL lists all servers"
         )));
     }
     if let Some((policy, is_limited)) = eviction_policy(info)
@@ -121,7 +121,7 @@ fn check_restarts(settle: Duration, info: &str) -> Finding {
     }
 
     let pause = humantime::format_duration(settle);
-    let seen = format!("no new lease for {pause} after a restart or failover");
+    let seen = format!("no new lease is granted for {pause} after a restart or failover");
     Finding::fine("restarts", seen).warn_if(
         connected_replicas(info) > 0 && settle < SETTLE_FOR_FAILOVER,
         "a planned failover takes longer than that, so two runs may hold the same lock",

@@ -268,7 +268,7 @@ impl KvBackend for RedisBackend {
 
         if has_moved {
             let server = &self.dialer.server;
-            let text = format!("another host of {server} has become the primary");
+            let text = format!("another host among {server} has become the primary");
             return Err(StoreError::Unavailable(text));
         }
         Ok(())

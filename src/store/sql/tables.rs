@@ -199,7 +199,7 @@ pub(crate) trait Tables {
             return None;
         }
 
-        let why = "it grows until 'dblock gc' deletes old entries";
+        let why = "it keeps growing until 'dblock gc' deletes old entries";
         let remedy = "to let runs delete entries older than history-keep (default:\n\
                       two years), run as an administrator: dblock init --trim-history";
         if is_large {

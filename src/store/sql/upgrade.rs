@@ -55,7 +55,8 @@ pub(crate) fn incomplete_schema_finding(additions: &[Addition], remedy: String) 
 
     let names = join(additions.iter().map(Addition::description), ", ");
     let why = if additions.iter().any(Addition::is_index) {
-        "locks work, but searches are slow without their index, and missing columns are not filled"
+        "locks work, but searches are slow without their index, and data for the missing columns \
+         is not recorded"
     } else {
         "locks work, but these details are not recorded"
     };

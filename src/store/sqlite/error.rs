@@ -28,8 +28,9 @@ pub(super) fn open_error(path: &Path, error: &io::Error) -> StoreError {
     }
 }
 
-const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files; dblock will \
-     create a new file, without the blocks, schedules and history, so declare your jobs again";
+const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files. \
+    dblock will then create a new file, without the blocks, schedules and history, so declare \
+    your jobs again";
 
 pub(super) fn broken_file_error(path: &Path, what: &str) -> StoreError {
     StoreError::Schema(format!(
@@ -67,7 +68,7 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
         ) => {
             let why = match file::paused_writer(path) {
                 Some(pid) => {
-                    format!("process {pid} was paused while it used the file; resume or kill it")
+                    format!("process {pid} was paused while it was using the file; resume or kill it")
                 }
                 None => "another process keeps it locked; lslocks shows which one".to_owned(),
             };
@@ -80,13 +81,13 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
             "the lock file {file} is read-only; let this user write to {file}* and the directory"
         )),
         Some(ErrorCode::CannotOpen) if path.is_dir() => StoreError::Denied(format!(
-            "cannot open the lock file {file}: it is a directory; name a file in it"
+            "cannot open the lock file {file}: it is a directory; specify a file inside it"
         )),
         Some(ErrorCode::CannotOpen) if eaccess(path, AccessFlags::R_OK) == Err(Errno::EACCES) => {
             StoreError::Denied(format!(
-                "cannot open the lock file {file}: it is closed to other users, because a reader \
-                 can block all locks; to allow a trusted group, give it {file}* with mode 640 (660 to run \
-                 jobs) and access to the directory"
+                "cannot open the lock file {file}: it is closed to other users, because even a \
+                 reader can block all locks; to admit a trusted group, chgrp {file}* to it, set \
+                 mode 640 (660 to run jobs), and give it access to the directory"
             ))
         }
         Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => StoreError::Denied(format!(
@@ -94,7 +95,7 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
                  to {file}* and the directory"
         )),
         Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
-            "{file} is not a dblock lock file; check the path or, if it was one: {REPLACE_FILE}"
+            "{file} is not a dblock lock file; check the path. If it used to be one: {REPLACE_FILE}"
         )),
         Some(ErrorCode::DatabaseCorrupt) => broken_file_error(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {

@@ -84,7 +84,8 @@ pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
     }
 
     if file.metadata()?.nlink() > 1 {
-        let why = "has a second name (a hard link) that has its own, separate locks: remove one of the names";
+        let why = "has a second name (a hard link), under which the locks are separate: remove \
+            one of the names";
         return Ok(Some(why.to_owned()));
     }
 

@@ -81,8 +81,8 @@ fn explain_alert(alert: Alert) -> TlsFault {
         }
         Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary_fault(
             "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
-             certificate, let it offer ECDHE with AES-GCM, or replace its key if the key is on the \
-             curve P-521",
+             certificate, make sure that it offers ECDHE with AES-GCM, or replace its key if that \
+             uses the curve P-521",
         ),
         other => temporary_fault(&format!(
             "it aborted with TLS alert {}; see the server's log",

@@ -31,12 +31,12 @@ pub(super) fn check_code(server: &Server, root: &str, code: i32) -> Result<(), S
     Err(match code {
         0 | NO_NODE | BAD_VERSION | NODE_EXISTS | NOT_EMPTY => return Ok(()),
         NO_AUTH => Denied(format!(
-            "{server} allows no access to {root}/dblock: the user in the URL needs the rights to \
+            "{server} allows no access to {root}/dblock: the user in the URL needs permission to \
              read, write, create and delete there"
         )),
         AUTH_FAILED | LOGIN_REQUIRED => Denied(format!(
-            "cannot log in to {server}: put a user into the URL, and let the server accept the \
-             scheme digest (enforce.auth.schemes); dblock doesn't support SASL"
+            "cannot log in to {server}: add a user to the URL, and let the server accept the \
+             digest scheme (enforce.auth.schemes); dblock doesn't support SASL"
         )),
         BAD_ARGUMENTS | EPHEMERAL_PARENT => Denied(it(
             "does not allow nodes below the path in the URL: choose another path",
@@ -71,8 +71,8 @@ pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) 
     let is_closed = cause != FailureKind::Other;
     let error = match tls::explain(error) {
         Some(TlsFault::ClientCertificate(_)) if !server.tls.has_identity() => Denied(format!(
-            "{server} requires a client certificate: set ssl-cert and ssl-key, or \
-                 ssl.clientAuth=none on the server"
+            "{server} requires a client certificate: set ssl-cert and ssl-key, or set \
+             ssl.clientAuth=none on the server"
         )),
         None if is_closed && server.tls.is_required() && !was_sent => Transient(format!(
             "{server} does not answer with TLS: name its secureClientPort, or raise \

@@ -57,7 +57,8 @@ fn store_down_item(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
         time(down.since)
     );
     let mut step = format!(
-        "run 'dblock status' on another host, to see whether the jobs run; then 'dblock doctor' on {host}"
+        "run 'dblock status' on another host to see whether the jobs run, and then 'dblock \
+         doctor' on {host}"
     );
 
     match down.maintenance {

@@ -442,7 +442,7 @@ fn describe_unrecorded_runs(lane: &Lane<'_>) -> Option<String> {
             let host = sanitize(&bar.claimant.host);
             let start = format_with_weekday(bar.from);
             parts.push(format!(
-                "the lease of the run of {start} on {host} has expired"
+                "the lease of the run that began at {start} on {host} has expired"
             ));
         }
     }

@@ -116,8 +116,8 @@ fn check_durability(facts: &ServerFacts) -> Finding {
     Finding::fine("durability", seen).warn_if(
         // In a Galera cluster, the other nodes keep what one node loses.
         delays_writes && !is_galera(&facts.values),
-        "a server crash loses the last commits: a lock can be granted again while the first job \
-         runs",
+        "a server crash loses the last commits, so a lock can be granted again while the first \
+         job runs",
         "set innodb_flush_log_at_trx_commit=1; with a binary log, sync_binlog=1",
     )
 }
@@ -140,7 +140,8 @@ fn check_galera(facts: &ServerFacts) -> Finding {
         )
         .warn_if(
             ignores_galera_quorum(facts),
-            "the node keeps running without a majority: in a partition, both sides grant the same lock",
+            "the node keeps running without a majority, so in a network partition both sides \
+             grant the same lock",
             "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
         )
         .warn_if(
@@ -207,8 +208,8 @@ fn check_group(facts: &ServerFacts) -> Finding {
         )
         .warn_if(
             is_eventual,
-            "a new primary answers before it has applied all commits of the old one: a lease can \
-             seem lost there, and its job is stopped",
+            "a new primary answers before it has applied all of the old one's commits, so a lease \
+             can seem lost there, and its job is stopped",
             "set group_replication_consistency=BEFORE_ON_PRIMARY_FAILOVER on all members",
         )
 }
@@ -231,7 +232,7 @@ fn check_contention(facts: &ServerFacts) -> Finding {
     Finding::fine("contention", seen).warn_if(
         // Ordinary handovers explain up to a second.
         waits > 0 && average > 1000,
-        "transactions hold row locks for a long time; one that locks rows of dblock_lock prevents \
+        "transactions hold row locks for a long time; any that locks rows of dblock_lock prevents \
          renewals",
         "find the long transactions; if many runs compete for one key, spread them with --slots \
          and --slot-by",
@@ -257,8 +258,8 @@ fn proxy_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "proxy",
         "two statements reached different server sessions",
-        "a proxy or pool shares connections: it cannot wake waiters, and may send statements to a \
-         replica",
+        "a proxy or pool shares connections, so it cannot wake waiters, and may send statements \
+         to a replica",
         "connect to the server directly, or route dblock's account to the writer without \
          connection sharing",
     )
@@ -290,7 +291,7 @@ fn check_rights(facts: &ServerFacts) -> Finding {
         } else if facts.is_mariadb() {
             "the account can use all tables"
         } else {
-            "the account can use the tables other than dblock_lock, which the test lock checks"
+            "the account can use the other tables; the test lock checks dblock_lock"
         };
         return Finding::fine("rights", seen);
     }

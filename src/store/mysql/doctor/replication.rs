@@ -73,10 +73,10 @@ pub(super) fn check_replicas(facts: &ServerFacts) -> Finding {
 
     Finding::fine("replication", seen).warn_if(
         !is_synced && !clustered,
-        "a failover loses commits that the replica has not received: a lock can be granted again \
-         while the first job runs",
-        "enable semi-synchronous replication, or use a cluster; let the jobs check their fencing \
-         tokens when they write",
+        "a failover loses commits that the replica has not received, so a lock can be granted \
+         again while the first job runs",
+        "enable semi-synchronous replication, or use a cluster; also have the jobs check their \
+         fencing tokens when they write",
     )
 }
 
@@ -98,8 +98,8 @@ pub(super) fn short_timeout_finding(facts: &ServerFacts) -> Finding {
             humantime::format_duration(facts.semi_sync_timeout()),
             humantime::format_duration(facts.connect_timeout)
         ),
-        "when the replica stops, a lock can be granted after dblock has given up: the job does not \
-         run, and its key is busy for a TTL",
+        "when the replica stops, a lock can be granted after dblock has given up, so the job does \
+         not run, and its key stays busy for one TTL",
         "add this at the top of config.toml:\nconnect-timeout = \"30s\"",
     )
 }
@@ -108,8 +108,9 @@ pub(super) fn read_only_exemption_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "account",
         "read_only does not apply to this account",
-        "if a URL with one host leads to a replica, the replica grants locks too, and two jobs can run",
-        "give the jobs the account that 'dblock init --print-sql' creates",
+        "if a URL with one host leads to a replica, the replica grants locks too, and two runs \
+         can overlap",
+        "have the jobs use the account that 'dblock init --print-sql' creates",
     )
 }
 
