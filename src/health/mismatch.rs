@@ -116,8 +116,9 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 .collect::<Vec<_>>()
                 .join(", ");
             let (what, step) = if *have_same_fields {
-                let step =
-                    MismatchStep::without_grace("give all hosts, or their crontabs, the same time zone");
+                let step = MismatchStep::without_grace(
+                    "give all hosts, or their crontabs, the same time zone",
+                );
                 ("zone", step)
             } else {
                 let step = MismatchStep {

@@ -167,8 +167,8 @@ impl ScheduleState {
     ) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.last_open_due_time(end)?;
-        let has_had_its_run = job.could_run_count_for_due_time(due, job.now)
-            && (is_running || job.failed_at() >= Some(due));
+        let has_had_its_run =
+            job.may_serve_due_time(due, job.now) && (is_running || job.failed_at() >= Some(due));
         if end > job.end_of_wait(due) || has_had_its_run {
             return None;
         }

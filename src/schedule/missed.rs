@@ -51,7 +51,7 @@ impl ScheduleState {
         // A host with a fast clock may have finished before that due time.
         let by_fast_clock = at + default_grace(job.period(job.first_open_due_time()));
         if resolution.is_some_and(|resolution| resolution.at >= at)
-            && !job.could_run_count_for_due_time(job.first_open_due_time(), by_fast_clock)
+            && !job.may_serve_due_time(job.first_open_due_time(), by_fast_clock)
         {
             return false;
         }

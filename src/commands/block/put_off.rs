@@ -31,7 +31,7 @@ pub(super) fn report_delayed_runs(
 
         let is_running = state
             .job
-            .could_run_count_for_due_time(state.job.first_open_due_time(), state.job.now)
+            .may_serve_due_time(state.job.first_open_due_time(), state.job.now)
             && session
                 .rows(&key)
                 .is_ok_and(|rows| rows.iter().any(Holder::is_running));

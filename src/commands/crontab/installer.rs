@@ -583,10 +583,14 @@ impl Installer<'_> {
                  the same job, it then runs twice"
             ));
         } else {
-            clauses
-                .push("if they are the same job, this line will use that key, and the commands \
-                    must match".into());
-            clauses.push("if they are different jobs, this line keeps its own key, and both run".into());
+            clauses.push(
+                "if they are the same job, this line will use that key, and the commands \
+                    must match"
+                    .into(),
+            );
+            clauses.push(
+                "if they are different jobs, this line keeps its own key, and both run".into(),
+            );
         }
         self.dialogue
             .ignoring_quiet_option()

@@ -151,8 +151,11 @@ fn review_conversion(
         texts.push("its key reveals the password that is piped into the command; give it another key, and retire this one with 'dblock retire KEY'".into());
     }
     if job.is_skipped() && !job.is_directive_stray {
-        texts.push("its comment says skip, but it is under the lock; remove either the comment or \
-            the lock".into());
+        texts.push(
+            "its comment says skip, but it is under the lock; remove either the comment or \
+            the lock"
+                .into(),
+        );
     }
 
     // Any comment shows that a person has looked at the job.

@@ -78,8 +78,10 @@ impl<'a> Table<'a> {
 
         if let Some((line, _)) = reader.directive {
             let text = match reader.skip_owner {
-                SkipOwner::Missing(_) => "the entry that this comment belongs to is gone; remove \
-                    the comment",
+                SkipOwner::Missing(_) => {
+                    "the entry that this comment belongs to is gone; remove \
+                    the comment"
+                }
                 _ => "this comment has no effect; put it above its job",
             };
             reader.add_warning(line, text);

@@ -60,7 +60,8 @@ pub(in crate::crontab) fn likely_usage_error(
             format!("with the crontab's variables, '{option}' has no valid value")
         }
         _ => "with the crontab's variables, its arguments are invalid; check their values, and \
-            put double quotes around any variable whose value has spaces".to_owned(),
+            put double quotes around any variable whose value has spaces"
+            .to_owned(),
     })
 }
 

@@ -172,7 +172,7 @@ fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &LockedCommand<'_>, change
 /// Leaves a job with `# dblock: skip` to each host.
 fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), LineNote> {
     if let Some(locked) = LockedCommand::parse(job)
-        && should_unwrap_for_skip(job, &locked, mode)
+        && skip_comment_removes_lock(job, &locked, mode)
     {
         let summary = format!("left to each host again{}", advice_to_retire(&locked));
         changes.set_command(job, unwrapped_command(job, &locked), &summary)?;
@@ -187,7 +187,7 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
     Ok(())
 }
 
-fn should_unwrap_for_skip(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode: Mode) -> bool {
+fn skip_comment_removes_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode: Mode) -> bool {
     match mode {
         Mode::Filter => locked.is_unwrapped_by_skip(job),
         Mode::Install { .. } => locked.is_unwrapped_by_skip_in_install(job),

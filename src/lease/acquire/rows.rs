@@ -24,7 +24,7 @@ impl Acquisition {
         others_first: bool,
         now: Tick,
     ) -> Step {
-        self.store_contact.note_rows_returned();
+        self.store_contact.note_answer_with_rows();
         self.stray_rows.note_own_attempts_in(&rows);
         if self.aborted.is_some() {
             return self.end_after_abort(now);

@@ -479,7 +479,8 @@ impl HeldLease {
                 self.phase = LeasePhase::Held;
             } else {
                 let took = humantime::format_duration(took);
-                let why = format!("the database took {took} to answer, which is too long for this TTL");
+                let why =
+                    format!("the database took {took} to answer, which is too long for this TTL");
                 self.reject(why, now);
             }
         }

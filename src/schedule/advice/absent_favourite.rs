@@ -7,7 +7,7 @@ use crate::schedule::decision::due::ScheduledStart;
 impl Observer<'_> {
     /// Records whether the preferred host is absent. Called when a scheduled invocation begins its
     /// run.
-    pub(super) fn note_absent_favourite(&mut self, start: &ScheduledStart) {
+    pub(super) fn note_absent_preferred_host(&mut self, start: &ScheduledStart) {
         // A takeover does not show which host got the lock first.
         if self.job.records.run_for(start).is_some() {
             return;

@@ -88,7 +88,7 @@ impl Observer<'_> {
         // failure.
         if !start.trigger.is_manual() {
             self.check_for_two_jobs_at_takeover(start);
-            self.note_absent_favourite(start);
+            self.note_absent_preferred_host(start);
         }
 
         // This invocation may have been recorded as dropped before it took over. Remove that

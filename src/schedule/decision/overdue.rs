@@ -183,7 +183,7 @@ impl ScheduledJob {
 
     /// Returns whether a run that began by `moment` can count for `due`. The due times of an interval are
     /// estimates, so the run may be half an interval early.
-    pub(crate) fn could_run_count_for_due_time(&self, due: StoreTime, moment: StoreTime) -> bool {
+    pub(crate) fn may_serve_due_time(&self, due: StoreTime, moment: StoreTime) -> bool {
         match self.calendar {
             Some(_) => due <= moment,
             None => due <= moment + self.interval() / 2,

@@ -48,7 +48,9 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         // A server that refuses user-level locks is healthy, and waiters do without them:
         // ER_UNKNOWN_ERROR (Percona), ER_NOT_SUPPORTED_YET, ER_SP_DOES_NOT_EXIST.
         1105 | 1235 | 1305 if message.contains("_LOCK") => again,
-        1040 => Again.with_advice("raise max_connections, or find out which clients are using them"),
+        1040 => {
+            Again.with_advice("raise max_connections, or find out which clients are using them")
+        }
         1203 | 1226 => Again.with_advice("raise the account's limits with ALTER USER"),
         1205 => Held.with_advice(
             "something is locking dblock's tables, such as a backup, or perhaps the job itself: \
@@ -69,30 +71,32 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
 
         1290 | 1231 => denied, // another option; a check in the session's settings
         1045 => Denied.with_advice(phrases::SET_PASSWORD_OR_FILE),
-        1044 | 1142 | 1143 | 1227 | 1370 => {
-            Denied.with_advice("check the URL, or have an administrator apply 'dblock init --print-sql'")
-        }
+        1044 | 1142 | 1143 | 1227 | 1370 => Denied
+            .with_advice("check the URL, or have an administrator apply 'dblock init --print-sql'"),
         1046 | 1049 | 1059 | 1102 => {
             Denied.with_advice("check the name of the database in the URL, or create it")
         }
-        1071 | 1709 => {
-            Denied.with_advice("the keys need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k or more")
-        }
+        1071 | 1709 => Denied
+            .with_advice("the keys need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k or more"),
         1129 => Denied.with_advice("unblock this host with 'mysqladmin flush-hosts'"),
         1130 => Denied.with_advice("create an account that may log in from this host"),
         1251 => Denied.with_advice("give the account another authentication plugin"),
         // To hide that an account does not exist, MySQL 8.4 may name a plugin that it has not loaded.
-        1524 => Denied.with_advice("check the user name; if it is right, switch the account to \
-            another authentication plugin"),
+        1524 => Denied.with_advice(
+            "check the user name; if it is right, switch the account to \
+            another authentication plugin",
+        ),
         1665 => Denied.with_advice("set binlog_format to ROW or MIXED"),
-        1698 => Denied
-            .with_advice(phrases::USE_PASSWORD_OR_SWITCH_USER),
+        1698 => Denied.with_advice(phrases::USE_PASSWORD_OR_SWITCH_USER),
         1820 | 1862 => Denied.with_advice("set a new password with ALTER USER"),
         3118 | 4151 => Denied.with_advice(phrases::CHECK_URL_OR_UNLOCK),
         // The server has locked the account by itself, after too many failed logins.
-        3955 => Denied.with_advice("correct the password, and unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
+        3955 => Denied.with_advice(
+            "correct the password, and unlock the account with ALTER USER ... ACCOUNT UNLOCK",
+        ),
         3159 => Denied.with_advice("set ssl-mode=required"),
-        4150 => Denied.with_advice("correct the password, and unblock the account with FLUSH PRIVILEGES"),
+        4150 => Denied
+            .with_advice("correct the password, and unblock the account with FLUSH PRIVILEGES"),
         4501 => Denied.with_advice("use MySQL Router's read-write port, which is 6446 by default"),
 
         1146 => Schema.with_advice(phrases::CREATE_WITH_INIT),
@@ -105,7 +109,8 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         3098 => schema,               // the table does not suit Group Replication
 
         _ if means_full_disk(code) => Unknown.with_advice("free some space on the server's disk"),
-        1047 => Unknown.with_advice("the node is not in sync with its cluster: list all nodes in the URL"),
+        1047 => Unknown
+            .with_advice("the node is not in sync with its cluster: list all nodes in the URL"),
         1053 => Unknown.with_advice("try again when it is back"),
         // Such as a killed statement (1317, 1927, 1969, 3024), a failed commit (1180), and a
         // proxy's own errors (9001).

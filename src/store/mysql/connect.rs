@@ -74,8 +74,10 @@ fn fall_back_to_socket(
     }
 
     if let StoreError::Denied(text) | StoreError::Unreachable(text) = &mut failure.error {
-        *text += &format!("; to reach the server through this host's socket, set socket={path} in \
-            the URL");
+        *text += &format!(
+            "; to reach the server through this host's socket, set socket={path} in \
+            the URL"
+        );
     }
     Err(failure)
 }

@@ -105,7 +105,7 @@ impl LockTable for ReconnectingClient {
     }
 
     /// A binary log of statements can replicate a variable, but not `ROW_COUNT()` itself.
-    fn was_written_sql(_: &Row, packet: &mut Packet) -> String {
+    fn write_succeeded_condition(_: &Row, packet: &mut Packet) -> String {
         packet.push("SET @dblock_written=ROW_COUNT()");
         "@dblock_written>0".to_owned()
     }

@@ -183,8 +183,10 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     } else if rest.contains('#') {
         &with_password_hint("a URL must not contain '#'")
     } else if login.is_empty() && hosts.contains(':') && path.contains('@') {
-        &with_password_hint("an '@' after the first '/' could either end a password or belong to \
-            the path")
+        &with_password_hint(
+            "an '@' after the first '/' could either end a password or belong to \
+            the path",
+        )
     } else if hosts.ends_with(')') {
         "write HOST:PORT without tcp(…) around it"
     } else if path.split([',', ';']).skip(1).any(is_host) {

@@ -135,7 +135,7 @@ impl LockTable for ReconnectingClient {
     }
 
     /// Each write gives the row a new owner id or a new note.
-    fn was_written_sql(row: &Row, _: &mut Packet) -> String {
+    fn write_succeeded_condition(row: &Row, _: &mut Packet) -> String {
         let slot = SQL.matches_slot_sql(&row.grant.key, row.grant.slot);
         let owner = SQL.text_literal(row.grant.owner.as_str());
         let note = SQL.has_same_note_sql(row);

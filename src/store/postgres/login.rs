@@ -77,7 +77,8 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     if all.address.host_count() > 1
         && is_read_only(&mut open).map_err(|fault| fault.login_failure(&host))?
     {
-        let why = format!("none of {all} accepts writes: all are read-only; add the primary to the URL");
+        let why =
+            format!("none of {all} accepts writes: all are read-only; add the primary to the URL");
         return Err(ConnectFailure {
             error: StoreError::ReadOnly(why),
             cause: FailureKind::Replica,

@@ -75,7 +75,10 @@ impl PostgresQueue {
 
     /// Records the request's terms. If the request has to yield to earlier waiters, returns an SQL
     /// condition that is true if there are any.
-    pub(super) fn note_request_and_build_yield_sql(&mut self, request: &Request) -> Option<String> {
+    pub(super) fn prepare_earlier_waiters_condition(
+        &mut self,
+        request: &Request,
+    ) -> Option<String> {
         self.shared.terms = request.terms;
         let yields_once = std::mem::take(&mut self.yields_once);
         let was_unreadable = std::mem::take(&mut self.is_unreadable);

@@ -73,7 +73,7 @@ impl PostgresStore {
         }
         packet.commit();
 
-        let others_wait = self.queue.note_request_and_build_yield_sql(request);
+        let others_wait = self.queue.prepare_earlier_waiters_condition(request);
         let queued = others_wait
             .as_ref()
             .map(|condition| packet.push(format!("SELECT 1 WHERE {condition}")));
@@ -304,7 +304,7 @@ impl Locks for PostgresStore {
 
         self.locked_by = None;
         if !session_lock::take(&mut self.client, &request.key, request.slot, request.ttl)? {
-            self.queue.note_request_and_build_yield_sql(request);
+            self.queue.prepare_earlier_waiters_condition(request);
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::show_as_held(rows, request.slot)));
         }

@@ -133,7 +133,7 @@ pub(super) fn poll_interval(view: &QueueView, since_move: Option<Duration>) -> D
         Wake::ByServer { .. } => POLL,
     };
     let place = view.place.map_or(0, |place| place.ahead) + 1;
-    let shortest = saturating_times(QUICK_POLL, place).min(longest / 2);
+    let shortest = saturating_multiple(QUICK_POLL, place).min(longest / 2);
 
     since_move.unwrap_or(longest).clamp(shortest, longest)
 }
@@ -141,9 +141,9 @@ pub(super) fn poll_interval(view: &QueueView, since_move: Option<Duration>) -> D
 /// Returns the longest pause of a waiter that the server does not wake, and that is behind others
 /// or has no connection.
 pub(crate) fn poll_interval_for_place(ahead: u64) -> Duration {
-    saturating_times(POLL, ahead).clamp(SECOND, 20 * SECOND)
+    saturating_multiple(POLL, ahead).clamp(SECOND, 20 * SECOND)
 }
 
-fn saturating_times(duration: Duration, count: u64) -> Duration {
+fn saturating_multiple(duration: Duration, count: u64) -> Duration {
     duration.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
 }

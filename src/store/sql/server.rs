@@ -27,7 +27,7 @@ pub(crate) trait LockTable: Tables + SqlClient {
     fn can_combine_writes(&self) -> bool;
 
     /// Returns a condition that holds if the packet's last statement has succeeded in writing `row`.
-    fn was_written_sql(row: &Row, packet: &mut Packet) -> String;
+    fn write_succeeded_condition(row: &Row, packet: &mut Packet) -> String;
 
     /// Selects rows for [`read_rows_as`], without locking any.
     fn select_locks_sql(which: &str) -> String;

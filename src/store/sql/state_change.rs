@@ -101,7 +101,7 @@ impl StateChange {
                 None => packet.push(statement),
                 Some(_) => packet.push(format!("{statement} AND {condition}")),
             });
-            condition = T::was_written_sql(row, packet);
+            condition = T::write_succeeded_condition(row, packet);
         }
         (last, condition)
     }

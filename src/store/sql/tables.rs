@@ -285,7 +285,7 @@ fn select_entries_sql<T: Tables + ?Sized>(
         from += &format!(" AND {}", T::SQL.matches_host_sql(name, host));
     }
 
-    let ended = matches_ends_sql(query.ends);
+    let ended = ending_filter_sql(query.ends);
     let limit = query.limit;
     let by_time = T::SQL.order_by_time_sql(keys, order);
     format!("SELECT * {from} AND {ended} ORDER BY {by_time}, token {order} LIMIT {limit}")
@@ -297,7 +297,7 @@ pub(crate) fn sort_direction(span: Span) -> &'static str {
 }
 
 /// Matches entries by their ending, like [`Query::asks_for`].
-pub(crate) fn matches_ends_sql(ends: Ends) -> String {
+pub(crate) fn ending_filter_sql(ends: Ends) -> String {
     // A stored format: this text marks the successes in existing histories, so it cannot change.
     let accepted = Entry::ACCEPTED;
     let succeeded = format!("outcome='exited' AND (status=0 OR COALESCE(reason,'')='{accepted}')");

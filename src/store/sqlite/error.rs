@@ -68,7 +68,9 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
         ) => {
             let why = match file::paused_writer(path) {
                 Some(pid) => {
-                    format!("process {pid} was paused while it was using the file; resume or kill it")
+                    format!(
+                        "process {pid} was paused while it was using the file; resume or kill it"
+                    )
                 }
                 None => "another process keeps it locked; lslocks shows which one".to_owned(),
             };

@@ -8,7 +8,7 @@ use super::schema::{self, NOT_ZERO};
 use super::transaction::{SQL, Transaction};
 use crate::lock::{Ends, Entry, Key};
 use crate::store::sql::{
-    Columns, Dialect, Result, Tables, into_clause, matches_ends_sql, sort_direction,
+    Columns, Dialect, Result, Tables, ending_filter_sql, into_clause, sort_direction,
 };
 use crate::store::{Retention, Span};
 
@@ -55,7 +55,7 @@ impl Tables for Transaction<'_> {
         ends: Ends,
         limit: u32,
     ) -> Result<Vec<Entry>> {
-        let ended = matches_ends_sql(ends);
+        let ended = ending_filter_sql(ends);
         // Without the index, each search may read the whole history.
         let keys_per_search = if self.file.is_indexed { 1 } else { 1000 };
 

@@ -265,9 +265,7 @@ fn parse_private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str
 
 fn describe_pem_error(error: &pem::Error) -> &'static str {
     match error {
-        pem::Error::NoItemsFound => {
-            "the file does not contain it in unencrypted DER or PEM format"
-        }
+        pem::Error::NoItemsFound => "the file does not contain it in unencrypted DER or PEM format",
         pem::Error::MissingSectionEnd { .. } => {
             "the PEM file lacks an END line; copy the whole file again"
         }

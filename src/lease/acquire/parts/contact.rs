@@ -36,7 +36,7 @@ impl StoreContact {
         self.refused_since = None;
     }
 
-    pub(crate) fn note_rows_returned(&mut self) {
+    pub(crate) fn note_answer_with_rows(&mut self) {
         self.note_success();
         self.has_returned_rows = true;
     }
