@@ -29,7 +29,7 @@ impl Readers {
             self.advice_to_switch_user()
         };
         format!(
-            "{}; make the file readable, unless it contains a password, in which case {for_password}",
+            "{}; make the file readable, unless it contains a password; in that case, {for_password}",
             self.clause
         )
     }

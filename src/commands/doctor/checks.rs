@@ -484,11 +484,11 @@ mod tests {
         assert!(warnings(200, 100, timing).is_empty());
         assert_eq!(
             warnings(900, 300, timing),
-            ["c.toml, line 2: a ttl of 1s allows 300ms for a call, and one took 300.0 ms"]
+            ["c.toml, line 2: a ttl of 1s allows 300ms for a call, but one took 300.0 ms"]
         );
         assert_eq!(
             warnings(900, 100, timing),
-            ["c.toml, line 2: a ttl of 1s allows 300ms for a login, and one took 900.0 ms"]
+            ["c.toml, line 2: a ttl of 1s allows 300ms for a login, but one took 900.0 ms"]
         );
     }
 

@@ -496,7 +496,9 @@ fn retire_shows_missed_due_times_that_no_alert_has_reported() {
             site.only("01-06 02:05", "missed warning job");
         }
         let retired = site.0.dblock("retire job --verbose").code(0);
-        let is_shown = retired.stderr.contains("had no success at Tue 02:00");
+        let is_shown = retired
+            .stderr
+            .contains("had no successful run at Tue 02:00");
         assert_eq!(is_shown, !is_reported, "{retired:?}");
     }
 }

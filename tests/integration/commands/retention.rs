@@ -250,7 +250,7 @@ fn gc_keeps_the_history_if_a_small_number_in_a_file_has_no_unit() {
         .arg("gc")
         .run()
         .code(0)
-        .one_line(&["kept", "no unit"]);
+        .one_line(&["no history is deleted", "no unit"]);
     assert_eq!(left(&store), ["1", "2", "3"]);
     for command in [&["config", "show"][..], &["doctor"]] {
         let shown = configured().args(command).run().code(0);
