@@ -3,13 +3,23 @@
 use wildmatch::WildMatch;
 
 use super::former_keys::FormerKeys;
-use super::runs::Purpose;
 use crate::cli::StatusArgs;
 use crate::commands::destination::stdout_screen;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::records::Service;
 use crate::schedule::{ScheduleState, is_name_of};
+
+/// What the runs are read for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::commands) enum Purpose {
+    /// Each key's last success is shown.
+    #[default]
+    Display,
+    /// Only the diagnoses are used. That of a service needs no success, which may lie behind weeks
+    /// of crashes.
+    Diagnosis,
+}
 
 /// The selection of rows to show.
 #[derive(Clone, Default)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::filter::RowFilter;
+use super::filter::{Purpose, RowFilter};
 use super::former_keys;
 use crate::commands::session::{Session, last_grant_token, skip_counter_lookback};
 use crate::health::{Overview, Past, RUNS_JUDGED};
@@ -19,17 +19,6 @@ const KEYS_PER_BATCH: u32 = 500;
 const COUNTERS_PER_READ: u32 = 10_000;
 /// How long after its record in the schedule a success may reach the history, with the release.
 const LATE_RELEASE: Duration = Duration::from_secs(3600);
-
-/// What the runs are read for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::commands) enum Purpose {
-    /// Each key's last success is shown.
-    #[default]
-    Display,
-    /// Only the diagnoses are used. That of a service needs no success, which may lie behind weeks
-    /// of crashes.
-    Diagnosis,
-}
 
 /// Adds the runs of every key that passes the filter. Most keys are neither busy nor overdue, and
 /// for those one entry is enough if it is a success.
