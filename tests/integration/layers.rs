@@ -202,7 +202,7 @@ fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
         "Variants",
         ".command_difference",
         ".dropped",
-        ".is_intended",
+        ".is_first_start_intended",
     ];
     for (module, code) in modules.0.iter().filter(|it| it.0.starts_with(DECISION)) {
         for word in evidence {
@@ -216,8 +216,8 @@ fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
 fn the_alert_layer_and_its_words_are_pure() {
     const DATA: [&str; 6] = ["lock", "records", "schedule", "health", "alert", "views"];
     // Some other phrases of `output/` read the clock.
-    const PHRASES: &str = "at_host end_of missed_times moment_in_zone note plain rfc3339 rough sentences \
-        shown_command some_of";
+    const PHRASES: &str = "format_duration format_end_time format_missed_times format_time_with_zone \
+        list_first_names note_suffix rfc3339 sanitize sentences shown_command user_at_host";
     const TYPES: [&str; 4] = ["clock::Tick", "StoreError", "ConfigError", "output::Screen"];
     const STD: [&str; 4] = ["cmp", "collections", "mem", "time::Duration"];
     let is_within = |path: &str, root: &str, parts: &[&str]| {
@@ -240,7 +240,7 @@ fn the_alert_layer_and_its_words_are_pure() {
                             .any(|name| path.ends_with(&format!("::{name}")))
                         || TYPES.iter().any(|name| path.ends_with(name))
                 }
-                Some("sentences") => path.ends_with("::restart"),
+                Some("sentences") => path.ends_with("::describe_restart"),
                 Some("nix" | "libc" | "fastrand" | "jiff") => false,
                 _ => true,
             };
