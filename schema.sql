@@ -93,7 +93,8 @@ CREATE TABLE IF NOT EXISTS dblock_meta (
   PRIMARY KEY (name)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
--- Runs delete old history in a new database. An existing one needs `dblock init --trim-history`.
+-- In a new database, dblock deletes old history automatically. To enable this in an
+-- existing database, run `dblock init --trim-history`.
 INSERT INTO dblock_meta (name, value) SELECT 'trim_history', '1' FROM DUAL
   WHERE NOT EXISTS (SELECT 1 FROM dblock_meta) AND NOT EXISTS (SELECT 1 FROM dblock_history)
   ON DUPLICATE KEY UPDATE value = '1';

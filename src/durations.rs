@@ -34,7 +34,8 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         _ if text.ends_with("mo") => sum_of_terms(&format!("{number}months")),
         _ => sum_of_terms(text),
     };
-    parsed.ok_or_else(|| "not a duration, such as 10s, '1m 30s' or 500ms".to_owned())
+    parsed
+        .ok_or_else(|| "not a duration; expected a value such as 10s, '1m 30s' or 500ms".to_owned())
 }
 
 /// Adds up terms such as `1m 30s`. humantime panics on some sums that overflow, so it gets one
@@ -90,7 +91,7 @@ pub(crate) fn advice_on_months(text: &str) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{text} counts in months: write m for minutes, or mo if you do mean months"
+        "{text} is read as months: use m for minutes, or mo if you really mean months"
     ))
 }
 

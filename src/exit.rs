@@ -66,7 +66,8 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Success,
         0,
-        "success; for run, the job exited with 0, or --every or --once had nothing to run on this host",
+        "success. For 'dblock run', this means that the job exited with 0, or that this host did \
+         not need to run it because of --every or --once",
     ),
     row(Status::Warning, 1, "status --check: WARNING"),
     row(Status::Critical, 2, "status --check: CRITICAL"),
@@ -74,7 +75,8 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Usage,
         64,
-        "usage error: an invalid option, key, duration or URL on the command line; found before any connection",
+        "usage error: an option, key, duration or URL on the command line is invalid. dblock \
+         detects this before it connects to the store",
     ),
     row(
         Status::Unavailable,
@@ -85,22 +87,34 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Busy,
         75,
-        "busy: the job was not started, because the key is held or blocked, --at-least, --lock-delay or --once-per keeps it closed after an earlier run, or --tries, --at-most-once or --wait allows no further run (--busy-exit changes this status); --once: not done yet; resolve: the job is running; block --wait: a job still holds a key",
+        "busy: the job was not started. The key may be held or blocked, or still closed after an \
+         earlier run because of --at-least, --lock-delay or --once-per. It is also possible that \
+         --tries or --at-most-once allowed no further run, or that the deadline set by --wait had \
+         passed. Use --busy-exit to change this status. With --once, this status means that the \
+         job is not done yet. For 'dblock resolve', it means that the job is running. For 'dblock \
+         block --wait', it means that a job still holds a key",
     ),
     row(
         Status::Lost,
         76,
-        "the lease was lost, or revoked by an operator, and the job was stopped, whatever its own status",
+        "the lease was lost, or was revoked by an operator, and the job was stopped. This status \
+         takes precedence over the job's own exit status",
     ),
     row(
         Status::NotHeld,
         77,
-        "renew, release, check, force-release: that owner does not hold the lease, or less than --min-left is left; status: a named key is free; block: no key matches, or with --wait you named 'report', but the job that is running has a key such as 'report-93ae'; unblock: the key was not blocked; retire: there was nothing to retire; resolve: there was nothing to resolve",
+        "for renew, release, check and force-release, the given owner does not hold the lease, or \
+         the lease has less time remaining than --min-left. For status, a key that you named is \
+         free. For block, no key matches, or you used --wait with a name such as 'report' while \
+         the running job has a key such as 'report-93ae'. For unblock, the key was not blocked. \
+         For retire and resolve, there was nothing to retire or resolve",
     ),
     row(
         Status::Config,
         78,
-        "configuration error: no store is configured, a variable or file is invalid, tables are missing or wrong, access is denied, the server is read-only, or others use the key with a different number of slots",
+        "configuration error: no store is configured, a variable or file is invalid, tables are \
+         missing or wrong, access is denied, the server is read-only, or other processes are \
+         using the key with a different number of slots",
     ),
     // `Status` is public and cannot grow, so this one counts as a kind of busy.
     row(

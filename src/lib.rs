@@ -20,7 +20,10 @@
 //! [`lock`] and [`store`] have the types that [`client`] uses. dblock runs only on Linux.
 
 #[cfg(not(target_os = "linux"))]
-compile_error!("dblock runs only on Linux, whose kernel lets it find and kill a whole job");
+compile_error!(
+    "dblock runs only on Linux, because it relies on the Linux kernel to find and kill \
+    all of a job's processes"
+);
 
 mod alert;
 // Modules that only implement the command are hidden. What a release has offered in them stays,

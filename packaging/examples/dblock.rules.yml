@@ -52,7 +52,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.key }} does not succeed; see dblock status"
+          summary: "{{ $labels.key }} is not succeeding; see dblock status"
       - alert: DblockJobWarning
         expr: |
           key:dblock_key_severity:max == 2
@@ -77,7 +77,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The starts of {{ $labels.key }} do not fit its line; see dblock status"
+          summary: "The start times of {{ $labels.key }} do not match its schedule; see dblock status"
       # The series appears with a key's first miss, which increase() would not count. So it is
       # compared with its value of an hour ago, or the last one before an outage. Misses that follow
       # nothing worse than maintenance are left out.
@@ -102,4 +102,4 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.key }} runs again, but has missed a due time; see dblock status"
+          summary: "{{ $labels.key }} is working again, but missed a due time; see dblock status"

@@ -61,6 +61,7 @@ pub(super) fn is_alternating_kind(
 pub(super) fn describe(entry: &LedgerEntry) -> String {
     let needed = format_duration(entry.required_stable_time());
     format!(
-        "the problem comes and goes, so it counts as over only after {needed} without a recurrence"
+        "the problem keeps coming back, so this alert stays open until the job has been healthy \
+         for {needed}"
     )
 }

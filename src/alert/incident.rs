@@ -265,7 +265,7 @@ impl Incident<'_> {
         if flapping::is_flapping(&self.entry) {
             let since = self.facts.format_time(stable_since);
             let flaps = flapping::describe(&self.entry);
-            let headline = format!("it has been healthy since {since}, but {flaps}");
+            let headline = format!("the job has been healthy since {since}, but {flaps}");
             let diagnosis = self
                 .diagnosis_suggesting_status(kind, &headline)
                 .warning_if(is_warning);

@@ -99,7 +99,8 @@ impl NewGap {
             incident.entry.set_sent_at(incident.now);
             incident.entry.begin_or_keep_stable_time(self.ended);
             if !flapping::is_stable(&incident.entry, incident.now) {
-                diagnosis.headline += "; while this continues, you will get a summary once a day";
+                diagnosis.headline += "; if the job keeps missing runs, you will get a summary \
+                    once a day";
             }
         }
 
@@ -153,8 +154,10 @@ impl NewGap {
         let in_earlier_gaps = unsent.saturating_sub(self.missed.count);
 
         let mut diagnosis = describe_misses(self.missed, incident.facts);
-        if in_earlier_gaps > 0 {
-            diagnosis.headline += &format!(", and at {in_earlier_gaps} before that");
+        match in_earlier_gaps {
+            0 => {}
+            1 => diagnosis.headline += ", nor at 1 earlier due time",
+            many => diagnosis.headline += &format!(", nor at {many} earlier due times"),
         }
         diagnosis
     }

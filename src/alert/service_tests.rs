@@ -321,7 +321,7 @@ fn a_service_that_was_stopped_everywhere_pages_after_five_minutes_and_recovers_o
     fleet.stop(0, "exit 0");
     fleet.assert_pages_after(5 * MINUTE, "DOWN");
     fleet.assert_says(&[
-        "not up since",
+        "not been up since",
         "on web-1",
         "(exit 0)",
         "service manager",
@@ -496,7 +496,8 @@ fn a_run_without_the_service_option_does_not_count_as_up() {
     fleet.assert_pages_after(5 * MINUTE, "DOWN");
     fleet.assert_says(&[
         "on web-1",
-        "the key is held by laptop for 5m, and that run has not registered as a service",
+        "the key is held by laptop, which acquired it 5m ago; the run that holds it has not \
+         registered as a service",
         "look at the log of that run",
     ]);
 }

@@ -98,11 +98,13 @@ fn due_covered_by_other_command(
     let missed = schedule.due_times_hidden_by_last_success(from)?;
 
     let headline = format!(
-        "the job itself had no success {}; only a different command has succeeded under its key: {}",
+        "the job itself had no successful run {}, although a different command succeeded under \
+         the same key: {}",
         format_missed_times(missed, facts.now),
         shown_command(&other.command)
     );
-    let step = "unless that command has done the job's work, check why the job does not run";
+    let step = "check why the job is not running, unless that command has already done the job's \
+        work";
     let diagnosis = Diagnosis::new(DiagnosisKind::Missed, &headline, step);
     Some((missed.last, diagnosis))
 }
@@ -125,7 +127,7 @@ fn due_skipped_by_long_run(
         facts.format_time(due),
         facts.format_time(schedule.overrun()?.ended)
     );
-    let step = "make the job faster, or start it less often; if such long runs are normal, give it \
-                a --timeout that allows for them";
+    let step = "make the job faster, or start it less often; if runs this long are normal, set a \
+        --timeout that allows for them";
     Some((due, Diagnosis::new(DiagnosisKind::Missed, &headline, step)))
 }

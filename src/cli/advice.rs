@@ -71,7 +71,8 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "pause suspend disable hold freeze skip maintenance",
-        answer: "'block KEY' keeps a job from starting, until you run 'unblock KEY' or the time set with --for is up",
+        answer: "'block KEY' keeps a job from starting until you run 'unblock KEY', or for the \
+            duration given with --for",
         task: Some("Pause a job"),
     },
     Intent {
@@ -92,7 +93,8 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "drain cordon uncordon reboot shutdown evacuate",
-        answer: "stop starting jobs on that host, and wait for its dblock processes to exit",
+        answer: "to drain a host, keep new jobs from starting on it, and wait for its dblock \
+            processes to exit",
         task: Some("Reboot one host"),
     },
     Intent {
@@ -107,17 +109,19 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "move migrate export import",
-        answer: "'init' creates or upgrades the tables, but no command copies a store",
+        answer: "'init' creates or upgrades the tables, but dblock has no command for copying a \
+            store",
         task: Some("Move to another database"),
     },
     Intent {
         words: "remove rm delete forget",
-        answer: "remove the job from the crontab of every host; 'retire KEY' then stops expecting it",
+        answer: "remove the job from the crontab on every host, then run 'retire KEY' so that \
+            dblock stops expecting the job",
         task: None,
     },
     Intent {
         words: "cron install convert",
-        answer: "'crontab --install' puts the jobs of your crontab under locks",
+        answer: "'crontab --install' converts your crontab so that its jobs run under locks",
         task: None,
     },
 ];
@@ -186,14 +190,18 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "the schedule goes after --every: --every '0 2 * * *'".to_owned()
         }
         (ErrorKind::UnknownArgument, "crontab") if argument == "--dry-run" => {
-            "without --install, it only prints the result: 'crontab -l | dblock crontab'".to_owned()
+            "without --install, dblock changes nothing and only prints the converted crontab: \
+             'crontab -l | dblock crontab'"
+                .to_owned()
         }
         (ErrorKind::UnknownArgument, "crontab") if argument == "--uninstall" => {
-            "'crontab --install --undo' removes the locks".to_owned()
+            "'crontab --install --undo' removes dblock from the converted lines of your crontab"
+                .to_owned()
         }
-        (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
-            with_link_to_task_guide("let a job fail on purpose", TEST_ALERT)
-        }
+        (ErrorKind::UnknownArgument, "alert") if argument == "--test" => with_link_to_task_guide(
+            "to test your alerts, make a job fail on purpose",
+            TEST_ALERT,
+        ),
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()
         }
@@ -206,7 +214,8 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         (ErrorKind::MissingRequiredArgument, "release" | "renew")
             if is_missing_option(error, "--owner") =>
         {
-            "'dblock acquire' prints the owner id; 'dblock force-release KEY' does not need one"
+            "use the owner id that 'dblock acquire' printed; to release a lock without the id, \
+             use 'dblock force-release KEY'"
                 .to_owned()
         }
         _ => return None,

@@ -54,7 +54,8 @@ fn parse_prefix(text: &str) -> Result<String, &'static str> {
     let begins_well = text.starts_with(|c: char| c.is_ascii_alphanumeric());
     if !begins_well || !text.chars().all(is_plain) || text.len() > 100 {
         return Err(
-            "must be at most 100 letters, digits or -_./: and begin with a letter or digit",
+            "must begin with a letter or digit, contain only letters, digits and the characters \
+             '-_./:', and be at most 100 characters long",
         );
     }
 

@@ -174,13 +174,16 @@ fn with_short_and_long_help(run: Command) -> Command {
     });
     let examples = example_lines(RUN_PAGE);
     let short_help = format!(
-        "{}{CONNECTION}\n\
-         All options, the job's variables and the exit statuses: 'dblock run --help'",
+        "{}{CONNECTION}\nFor all options, job variables and exit statuses, see 'dblock run --help'",
         option_list("Options", &options_named(&run, COMMON_RUN_OPTIONS)),
     );
     let long_help = format!(
-        "{}Variables of the job:\n{}\nExit status:\n{}\n{OTHER_STATUSES}\n\
-         More about each option, hooks and signals: 'man dblock-run'",
+        "{}Variables passed to the job:\n\
+         {}\n\
+         Exit status:\n\
+         {}\n\
+         {OTHER_STATUSES}\n\
+         For more about the options, hooks and signals, see 'man dblock-run'",
         grouped_options(&run),
         job_variables_help(),
         run_statuses_help(),

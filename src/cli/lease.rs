@@ -94,7 +94,7 @@ pub(crate) struct AcquireOptions {
 fn parse_pid(text: &str) -> Result<i32, &'static str> {
     match text.parse() {
         Ok(pid) if pid > 0 => Ok(pid),
-        _ => Err("must be the id of a process, such as $$ in a script"),
+        _ => Err("must be a process id, such as $$ in a shell script"),
     }
 }
 

@@ -161,15 +161,16 @@ impl RunOptions {
         let has_calendar = matches!(self.every, Some(Every::Calendar(_)));
         if self.at_most_once && !has_calendar {
             return Some(
-                "--at-most-once, as an option or a setting, needs --every with crontab fields, such as '0 2 * * *'",
+                "--at-most-once needs --every with crontab fields, such as '0 2 * * *'; this also \
+                 applies if at-most-once is set in the configuration",
             );
         }
 
         let lacks_latest_start = matches!(self.lock.wait, Some(None | Some(Duration::ZERO)));
         if self.every.is_some() && lacks_latest_start {
             return Some(
-                "with --every, --wait needs a duration above 0; --wait 2h starts the job \
-                 up to two hours after its due time",
+                "with --every, --wait needs a duration greater than 0; for example, --wait 2h \
+                 lets the job start up to two hours after it is due",
             );
         }
 
@@ -205,7 +206,7 @@ pub(crate) enum TriggerArg {
 
 fn parse_order(text: &str) -> Result<u64, &'static str> {
     text.parse().map_err(
-        |_| "must be a whole number that increases with each build, such as its run number",
+        |_| "must be a whole number that increases with each build, such as the CI run number",
     )
 }
 

@@ -42,8 +42,8 @@ impl FromStr for Since {
             Some(since) => Ok(since),
             None if duration(text).is_ok() => positive_duration(text).map(Self::Ago),
             None => Err(
-                "not a duration or a time, such as 7d, yesterday, monday, 02:00 or \
-                         '2026-12-24 02:00'"
+                "not a duration or a time; use a value such as 7d, yesterday, monday, 02:00 or \
+                 '2026-12-24 02:00'"
                     .to_owned(),
             ),
         }

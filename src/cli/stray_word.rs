@@ -69,7 +69,7 @@ impl StrayWord {
         };
         let why = format!(
             "{switch} takes no value, so '{word}' would run in place of the job: {remedy}, or put \
-             -- before it if it really is the job"
+             -- before '{word}' if it really is the job"
         );
         Some(clap::Error::raw(ErrorKind::InvalidValue, why))
     }
@@ -78,14 +78,14 @@ impl StrayWord {
     pub(crate) fn advice(&self) -> Option<String> {
         match self {
             Self::AfterSwitch { switch, word } if word == "yes" => Some(format!(
-                "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or \
-                 put -- before it if it is the job"
+                "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or put \
+                 -- before 'yes' if it really is the job"
             )),
             Self::AfterSwitch { .. } => None,
             // The word itself may be a secret, such as the URL of a ping.
             Self::AfterText { option } => Some(format!(
-                "{option} takes one word, so the next word runs as the job: put quotes around the \
-                 whole value, or put -- before that word if it really is the job"
+                "{option} takes only one argument, so the next word is run as the job: put quotes \
+                 around the whole value, or put -- before that word if it really is the job"
             )),
         }
     }

@@ -31,7 +31,9 @@ pub enum Error {
         humantime::format_duration(*.0))]
     StopWithin(Duration),
     /// The number of slots is out of range.
-    #[error("a key can have 1 to {SLOTS_MAX} slots, and a shared lock has none")]
+    #[error(
+        "the number of slots must be from 1 to {SLOTS_MAX}, and a shared lock cannot have slots"
+    )]
     Slots,
     /// The key is in use with a different number of slots.
     #[error("the key is in use with a different number of slots")]

@@ -468,7 +468,7 @@ impl Lock {
         // The caller must have time to use the lease.
         if !line.may_start(granted.sent, clock::now()) {
             release_unused(&granted.grant, &mut events, self.client.connect_timeout);
-            let why = "the database took too long to answer for this TTL";
+            let why = "the database took so long to respond that too little of the TTL was left";
             return Err(Error::Unproven(why.to_owned()));
         }
         Ok(Attempt::Held(ByHand {
@@ -520,7 +520,7 @@ impl Lock {
 /// A lease without automatic renewal. Dropping it does not release it, because it may have been
 /// handed to another process.
 #[derive(Debug)]
-#[must_use = "it is held until its TTL ends"]
+#[must_use = "the lock stays held until its TTL expires, unless you release it"]
 pub struct ByHand {
     client: Client,
     grant: Grant,

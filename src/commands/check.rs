@@ -46,19 +46,21 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
             }
             LeaseReading::Unreadable(why) => why,
         },
-        None => "DBLOCK_HELD does not contain its path".to_owned(),
+        None => "DBLOCK_HELD does not contain the file's path".to_owned(),
     };
     let why = format!("cannot read the lease file for \"{key}\": {why}");
 
     // Any warnings about the settings are printed when the store is used.
     let obstacle = match session.sources.settings() {
         Ok(Some(_)) => {
-            session.console.info(&format!("{why}; asking the store"));
+            session
+                .console
+                .info(&format!("{why}; asking the store instead"));
             return check_in_store(session, args, &key, &owner);
         }
-        Ok(None) => "no store is configured to ask instead".to_owned(),
+        Ok(None) => "cannot ask the store either, because no store is configured".to_owned(),
         // For example, HOME belongs to another user.
-        Err(error) => format!("cannot check with the store instead: {error}"),
+        Err(error) => format!("cannot ask the store either: {error}"),
     };
     Err(ConfigError::Config(format!("{why}; {obstacle}")).into())
 }
@@ -88,7 +90,10 @@ fn report_held(
 ) -> Result<Exit, Error> {
     let key = &grant.key;
     if args.min_left.is_some_and(|least| left < least) {
-        let why = format!("\"{key}\" has only {} left", format_duration(left));
+        let why = format!(
+            "the lease on \"{key}\" has only {} left",
+            format_duration(left)
+        );
         return Ok(report_not_held(console, &why));
     }
 
@@ -96,14 +101,15 @@ fn report_held(
         let Some(fence) = fence else {
             let needs = Feature::Sql.needs_one_of(&store::offers());
             let why = format!(
-                "--print-sql {needs}: a transaction can only check a lock on its own server"
+                "--print-sql {needs}, because a transaction can only check a lock that is stored \
+                 on the same server"
             );
             return Err(ConfigError::Usage(why).into());
         };
         output::print(&format!("{fence};\n"))?;
     }
     console.info(&format_args!(
-        "\"{key}\" is held, {} left",
+        "\"{key}\" is held, with {} left on the lease",
         format_duration(left)
     ));
     Ok(Exit::SUCCESS)
@@ -112,8 +118,11 @@ fn report_held(
 fn why_not_held(key: &Key, cause: NotHeld) -> String {
     match cause {
         NotHeld::Gone => format!("\"{key}\" is not held: its dblock process has exited"),
-        NotHeld::Expired => format!("\"{key}\" has expired: dblock did not renew it in time"),
-        NotHeld::Lost => format!("\"{key}\" was lost, and its job is being stopped"),
-        NotHeld::Over => format!("\"{key}\" was released: the run is over"),
+        NotHeld::Expired => format!(
+            "the lease on \"{key}\" has expired: dblock did not renew it \
+            in time"
+        ),
+        NotHeld::Lost => format!("the lock on \"{key}\" was lost, and its job is being stopped"),
+        NotHeld::Over => format!("the lock on \"{key}\" was released, because the run has ended"),
     }
 }

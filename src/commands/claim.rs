@@ -318,7 +318,7 @@ impl WaitingCommand<'_, '_> {
         let line = sentences::with_queue_position(&obstacle, machine.place());
         match self.remind_at {
             Some(_) => format!(
-                "{line}, {} so far",
+                "{line} ({} so far)",
                 output::format_duration(now - machine.started())
             ),
             None => line,

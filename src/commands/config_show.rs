@@ -41,7 +41,8 @@ pub(super) fn show_config(session: Session, args: &ConfigArgs) -> Result<Exit, E
     if settings.as_ref().is_some_and(has_history_retention_limit) && io::stderr().is_terminal() {
         session.console.notice(
             &"if the store was created before version 0.2.1, history-keep is ignored until you \
-              run 'dblock init --trim-history'; 'dblock doctor' says if that applies here",
+                run 'dblock init --trim-history'; run 'dblock doctor' to find out whether your \
+                store is affected",
         );
     }
     Ok(Exit::SUCCESS)

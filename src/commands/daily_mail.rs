@@ -13,7 +13,7 @@ use crate::store::Endpoint;
 use crate::system::clock;
 use crate::system::moment::HostTime;
 
-pub(super) const REMARK: &str = "while this continues, this host reports it once a day";
+pub(super) const REMARK: &str = "this host will report this error only once a day";
 
 /// A state file with the time of the last start that reported the problem.
 pub(super) struct DailyMail {

@@ -24,13 +24,13 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let lacks_unit = args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous;
     if has_history && lacks_unit {
         session.console.warn(
-            &"warning: no history is deleted, because history-keep has no unit; write 90d for days, \
-              or 90s for seconds",
+            &"warning: no history will be deleted, because history-keep has no unit; add one, \
+                such as 90d for days or 90s for seconds",
         );
     } else if has_history && keep > kept_by_runs {
         session.console.advise(&format_args!(
-            "if this store trims its history, runs delete entries after {}; to keep them longer, \
-             set history-keep in the configuration file of every host",
+            "if history trimming is enabled for this store, 'dblock run' deletes entries after \
+             {}; to keep them longer, set history-keep in the configuration file of every host",
             output::format_duration(kept_by_runs)
         ));
     }
@@ -61,7 +61,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     progress.clear();
 
     session.console.info(&format_args!(
-        "deleted {closed} other lock rows, {waiters} waiter rows and {entries} history entries"
+        "deleted {closed} unused lock rows, {waiters} waiter rows and {entries} history entries"
     ));
     Ok(Exit::SUCCESS)
 }

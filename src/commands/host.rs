@@ -29,19 +29,19 @@ pub(super) fn check_can_run_job() -> Result<(), Error> {
 fn unfit_kernel_error(refused: kernel::RefusedCall) -> UnfitHost {
     UnfitHost {
         problem: refused.to_string(),
-        remedy: "use Linux 3.17 or newer, and allow the call if a sandbox filters it",
+        remedy: "use Linux 3.17 or newer, and make sure that no sandbox blocks this system call",
     }
 }
 
 fn unfit_proc_error(fault: ProcFault) -> Error {
-    let danger = "cannot see the processes of a job, so it could outlive its lock";
+    let danger = "a job could outlive its lock, because dblock cannot see the job's processes";
     match fault {
         ProcFault::OtherNamespace => Error::new(UnfitHost {
             problem: format!("{danger}: /proc belongs to another pid namespace"),
             remedy: "mount /proc for this namespace (mount -t proc proc /proc)",
         }),
         ProcFault::NotMounted => Error::new(ConfigError::Config(format!(
-            "{danger}: /proc is not mounted (mount -t proc proc /proc)"
+            "{danger}: /proc is not mounted; run 'mount -t proc proc /proc'"
         ))),
     }
 }
@@ -50,7 +50,7 @@ pub(super) fn create_lease_file() -> Result<LeaseFile, Error> {
     LeaseFile::new().map_err(|error| match error.kind() {
         ErrorKind::FileTooLarge => Error::new(UnfitHost {
             problem: "the file size limit is too small for the lease file".to_owned(),
-            remedy: "raise it to at least 8 KiB (ulimit -f, LimitFSIZE=)",
+            remedy: "raise the limit to at least 8 KiB (ulimit -f, LimitFSIZE=)",
         }),
         _ => Error::new(error).context("cannot create the lease file in memory"),
     })

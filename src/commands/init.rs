@@ -33,8 +33,8 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
 
     if args.trim_history {
         session.ask(|store| store.enable_trimming())?;
-        let text = "from now on, runs delete history older than their host's history-keep \
-                    (default: two years)";
+        let text = "from now on, 'dblock run' deletes history that is older than the history-keep \
+            setting on its host (default: two years)";
         session.console.warn(&text);
     }
     Ok(Exit::SUCCESS)
@@ -64,8 +64,10 @@ fn report_result(session: &mut Session, state: Initialized) -> Result<(), Config
     let console = session.console;
     let settings = session.settings()?;
     if settings.endpoint.offers().schema.is_none() && !settings.is_lock_file() {
-        console
-            .warn(&"this store needs no tables, so it was not contacted; 'dblock doctor' tests it");
+        console.warn(
+            &"this store needs no tables, so it was not contacted; run 'dblock doctor' to \
+                test it",
+        );
         return Ok(());
     }
 

@@ -86,7 +86,8 @@ impl EnclosingLease<'_> {
         let wants_shared = claim.terms.is_shared();
         if is_shared && !wants_shared {
             let why = format!(
-                "\"{key}\" is shared by the enclosing job, so waiting for it would never end"
+                "\"{key}\" is held in shared mode by the enclosing job, but this command does not \
+                 use --shared, so it would wait forever"
             );
             return Err(Refused::busy(claim, why, self.row.as_ref()));
         }
@@ -101,13 +102,15 @@ impl EnclosingLease<'_> {
         // A second shared lease would queue behind any waiting writer, which waits for the first
         // lease.
         let endless = if is_shared {
-            "so waiting for it might never end"
+            "so this command might wait forever"
         } else {
-            "so waiting for it would never end"
+            "so this command would wait forever"
         };
         let detail = match (&self.candidate.proof, self.candidate.outer.place) {
             (Ok(record), Some(place)) if reentrant => return Ok((record.clone(), place)),
-            (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),
+            (Err(why), _) if reentrant => {
+                format!("but --reentrant cannot verify that job's lease: {why}")
+            }
             // Do not suggest `--reentrant` for `acquire`: the script would get no lease of its own.
             _ if claim.kind == Kind::Acquire => endless.to_owned(),
             _ => format!("{endless}; use --reentrant to run the command under that lease"),

@@ -91,8 +91,8 @@ impl Refused {
         let key = &claim.key;
         let slots = claim.terms.slots;
         let why = format!(
-            "\"{key}\" is {usage}, but --slots {slots} was given: all users of a key must specify \
-             the same number"
+            "\"{key}\" is {usage}, but this command uses --slots {slots}: all commands that share \
+             a key must specify the same number"
         );
         Self::error(Status::Config, why)
     }
@@ -104,7 +104,10 @@ impl Refused {
         };
         Self {
             kind,
-            advice: format!("; '{}' resets this", command_for_key("retire", &mark.key)),
+            advice: format!(
+                "; to reset this key, run '{}'",
+                command_for_key("retire", &mark.key)
+            ),
             ..Self::error(exit, output::sentences::explain_once_or_order_skip(mark))
         }
     }
@@ -148,7 +151,7 @@ impl Refused {
             {
                 Self {
                     advice: format!(
-                        "; to wait for a store that is starting, {}",
+                        "; if the store is still starting up, {}",
                         phrases::RAISE_CONNECT_TIMEOUT
                     ),
                     ..StoreError::Unreachable(why).into()
@@ -289,10 +292,10 @@ fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bo
         refused_start.command,
     ) {
         Some(line) if is_outage => format!(
-            "; once this is fixed, check with '{status}' that no other host has run it; then, as \
-             {user}, export any variables that the job needs and run: {line}"
+            "; once this is fixed, check with '{status}' that no other host has run the job; then \
+             switch to user {user}, export any variables that the job needs and run: {line}"
         ),
-        _ => format!("; '{status}' on another host shows whether it has run"),
+        _ => format!("; to see whether the job has run, use '{status}' on another host"),
     }
 }
 

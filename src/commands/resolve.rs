@@ -86,7 +86,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     let mut is_one_running = !running.is_empty();
     for (done, key) in keys.iter().enumerate() {
         let exit = resolve_one(&mut session, latest, key, &args.reason)
-            .with_context(|| format!("only {done} of {} keys are resolved", keys.len()))?;
+            .with_context(|| format!("only {done} of {} keys were resolved", keys.len()))?;
         is_one_running |= exit == Status::Busy.into();
     }
     Ok(if is_one_running {
@@ -101,7 +101,7 @@ fn confirmation_prompt(overview: &Overview, keys: &[&Key]) -> String {
     for &key in keys {
         let line = match overview.diagnoses.get(key) {
             Some(diagnosis) => format!("  {key}: {}", diagnosis.kind),
-            None => format!("  {key}: due, and not yet run"),
+            None => format!("  {key}: due, but has not run yet"),
         };
         lines += &sanitize(&line);
         lines.push('\n');
@@ -239,7 +239,8 @@ fn refuse_running(session: &Session, run: &Holder) -> Exit {
 
 fn refuse_service(session: &Session, key: &Key) -> Exit {
     session.console.warn(&format_args!(
-        "\"{key}\" is a service, and cannot be resolved; start it again or, if it was removed, run '{}'",
+        "\"{key}\" is a service, so it cannot be resolved; start the service again or, if you \
+         have removed it, run '{}'",
         command_for_key("retire", key)
     ));
     Status::NotHeld.into()

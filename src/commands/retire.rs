@@ -56,12 +56,13 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     }
 
     let effect = if has_marks {
-        ", and --once and --order start afresh"
+        " (its --once and --order records have also been reset)"
     } else {
         ""
     };
     let text = format_args!(
-        "\"{key}\" is retired and will no longer be reported{effect}; this does not stop or repair its job"
+        "\"{key}\" is retired and will no longer be reported{effect}; retiring a key does not \
+         stop or fix the job itself"
     );
     if output::is_interactive() {
         console.notice(&text);
@@ -72,7 +73,8 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if let Some(gap) = unreported_missed_times(&declared) {
         let times = format_missed_times(gap, clock::host_time());
         console.advise(&format_args!(
-            "you will no longer be alerted about its missed runs; most recently, it had no successful run {times}"
+            "this job had no successful run {times}; you will no longer be alerted about its \
+             missed runs"
         ));
     }
     advise_of_run_in_progress(&mut session, key, &declared);
@@ -98,13 +100,13 @@ fn advise_of_run_in_progress(session: &mut Session, key: &Key, declared: &Declar
         .any(|service| service.is_up(&rows) || service.is_running(&rows));
     let advice = if is_service {
         format!(
-            "{host} is still running the service, and you will not be alerted if it goes down; \
-             restart the service to declare it again"
+            "{host} is still running the service, but you will not be alerted if it goes down; to \
+             turn its alerts back on, restart the service"
         )
     } else {
         format!(
-            "{host} is still running the job, and will record how it ends; retire the key again \
-             after that"
+            "{host} is still running the job, and its result will be recorded under this key; to \
+             clear that too, retire the key again once the job has finished"
         )
     };
     session.console.advise(&advice);

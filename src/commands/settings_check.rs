@@ -60,7 +60,12 @@ fn settings_errors(
         .filter_map(|options| {
             find_settings_conflict(&sources, settings.as_ref(), definition, &options)
         })
-        .map(|why| format!("with the defaults in {}: {why}", file.path().display()))
+        .map(|why| {
+            format!(
+                "the defaults in {} cause a conflict: {why}",
+                file.path().display()
+            )
+        })
         .collect()
 }
 

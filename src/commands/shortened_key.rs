@@ -18,8 +18,8 @@ const ROWS: u32 = 100;
 pub(super) fn warn_if_shortened(key: &Key, settings: &Settings, console: Console) {
     if let Some(job) = running_job_that_begins_with(key, settings) {
         console.warn(&format_args!(
-            "warning: \"{key}\" is not the same lock as \"{job}\", so this command does not wait \
-             for that job, which is running now"
+            "warning: \"{key}\" is not the same lock as \"{job}\", so this command will not wait \
+             for the \"{job}\" job that is running now"
         ));
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreErr
         Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
         Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
             return Err(unavailable_error(
-                "the test key is busy, although nobody else uses it",
+                "the test key is busy, although nothing else should be using it",
             ));
         }
     };

@@ -24,12 +24,13 @@ impl Readers {
     /// Settings are usually private by accident, as under umask 027. That is no reason to run jobs as root.
     fn advice_for_settings(&self) -> String {
         let for_password = if self.owner == "root" {
-            "give only the jobs' user access to it".to_owned()
+            "make it readable only by the user who runs the jobs".to_owned()
         } else {
             self.advice_to_switch_user()
         };
         format!(
-            "{}; make the file readable, unless it contains a password; in that case, {for_password}",
+            "{}; if the file contains no password, make it readable by all users; otherwise, \
+             {for_password}",
             self.clause
         )
     }

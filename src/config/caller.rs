@@ -174,8 +174,8 @@ fn parse_job_variable<T, E: Display>(
     name: &str,
     parse: fn(&str) -> Result<T, E>,
 ) -> Result<T, ConfigError> {
-    let missing = "not inside a job of 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not set): \
-                   pass --key and --owner";
+    let missing = "not inside a job started by 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not \
+        set): pass --key and --owner";
     let value = variable(name).ok_or_else(|| ConfigError::Usage(missing.to_owned()))?;
     let text = value.to_str().ok_or_else(|| not_utf8(name))?;
     parse(text).map_err(|why| ConfigError::Config(format!("{name} is invalid: {why}")))

@@ -213,7 +213,7 @@ mod tests {
                     Err(error) => cli::advice(&error, "").unwrap_or_default(),
                 }
             };
-            assert!(advice("10M").contains("10M counts in months"), "{line}");
+            assert!(advice("10M").contains("10M is read as months"), "{line}");
             assert_eq!(advice("10m") + &advice("10mo"), "", "{line}");
         }
     }

@@ -325,7 +325,7 @@ mod tests {
             ("tll = '1m'", "did you mean 'ttl'?"),
             ("key = 'x'", "unknown name 'key'"),
             ("connect_timeout = 5", "'connect-timeout', move it above"),
-            ("ttl = '10M'", "counts in months"),
+            ("ttl = '10M'", "is read as months"),
             ("ttl = true", "needs a value"),
             ("reentrant = 'yes'", "true or false"),
             ("leftovers = 'x'", "leftovers"),

@@ -78,8 +78,8 @@ impl Environment {
             return Ok("/var/lib/dblock/locks.db".into());
         }
 
-        let why =
-            "--local needs HOME or XDG_STATE_HOME; name a file with --url sqlite:PATH instead";
+        let why = "--local needs HOME or XDG_STATE_HOME to be set; set one of them, or specify a lock \
+             file with --url sqlite:PATH instead";
         self.path_under_variable("XDG_STATE_HOME", "dblock/locks.db")
             .or_else(|| self.path_under_variable("HOME", ".local/state/dblock/locks.db"))
             .ok_or_else(|| ConfigError::Config(why.to_owned()))

@@ -76,7 +76,7 @@ const NAMES: &[(&str, ValueType)] = &[
     ("history-keep", ValueType::Number),
 ];
 
-const NOT_SECTIONS: &str = "key must be a list of sections: [[key]]";
+const NOT_SECTIONS: &str = "'key' must be a list of sections, each starting with [[key]]";
 
 /// The contents of the file; empty if there is none.
 #[derive(Default)]
@@ -256,8 +256,9 @@ fn check_directory_access(variable: &str, environment: &Environment) -> Result<(
                 directory.display()
             );
             let why = format!(
-                "{variable} points to a directory that this user may not enter; correct \
-                 {variable}, or set DBLOCK_CONFIG to the file, such as {SYSTEM_FILE}"
+                "{variable} points to a directory that this user cannot access; correct \
+                 {variable}, or set DBLOCK_CONFIG to the path of the configuration file, such as \
+                 {SYSTEM_FILE}"
             );
             Err(invalid_value(&what, why))
         }
@@ -369,7 +370,13 @@ impl ConfigFile {
                     // First, so that settings for some keys override those for all keys.
                     file.sections.insert(0, section);
                 }
-                ("run", _) => return Err(source.error(offset, "run must be a section: [run]")),
+                ("run", _) => {
+                    return Err(source.error(
+                        offset,
+                        "'run' must be a section, starting \
+                    with [run]",
+                    ));
+                }
                 ("key", DeValue::Array(sections)) => {
                     for section in sections {
                         file.sections.push(source.parse_key_section(section)?);
@@ -378,8 +385,8 @@ impl ConfigFile {
                 ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
                 (name, value) if is_section(value) => {
                     let why = format!(
-                        "there is no section [{name}]; options of jobs go under [run] or [[key]], \
-                         and other settings above the first section"
+                        "unknown section [{name}]; put job options under [run] or [[key]], and \
+                         put all other settings above the first section"
                     );
                     return Err(source.error(offset, &why));
                 }
@@ -502,7 +509,10 @@ impl TomlSource<'_> {
         let line = self.text.lines().nth(self.lines_before(offset));
         // Only the first line of the message, because the others quote the file.
         let why = match (line, error.message().lines().next()) {
-            (Some(line), _) if line.contains('\u{a0}') => "replace the no-break space with a space",
+            (Some(line), _) if line.contains('\u{a0}') => {
+                "this line contains a no-break space \
+                (U+00A0); replace it with an ordinary space"
+            }
             (_, Some(message)) if !message.contains("invalid ") => message,
             _ => "invalid TOML: strings need quotes",
         };
@@ -552,7 +562,7 @@ impl TomlSource<'_> {
             Some(entry) => {
                 return Err(invalid_value(
                     &entry.origin,
-                    "match must be a string in quotes",
+                    "the value of 'match' must be a string in quotes",
                 ));
             }
             None => {
@@ -665,6 +675,6 @@ mod tests {
         assert!(refused("passwrd = 'x'\n").contains("did you mean 'password'?"));
         assert!(refused("sslca = 'x'\n").contains("did you mean 'ssl-ca'?"));
         assert!(refused("keys = 'x'\n").contains("did you mean 'key'?"));
-        assert!(refused("zzzzzzzz = 'x'\n").contains("supported are url, "));
+        assert!(refused("zzzzzzzz = 'x'\n").contains("supported names are url, "));
     }
 }

@@ -38,15 +38,15 @@ pub(super) fn check_lookalike_characters(text: &str) -> Option<String> {
     }
 
     if is_quoted(text) {
-        return Some(different_key_warning(text, "its quotes"));
+        return Some(different_key_warning(text, "literal quotes"));
     }
     None
 }
 
 fn different_key_warning(key: &str, oddity: &str) -> String {
     format!(
-        "'{key}' includes {oddity}, so it differs from a key that looks the same; retype it on \
-         all hosts at once"
+        "'{key}' includes {oddity}, so dblock does not treat it as the key it appears to be; \
+         retype the key on all hosts at the same time"
     )
 }
 

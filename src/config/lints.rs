@@ -44,13 +44,16 @@ pub(super) fn check_duration(name: &str, text: &str) -> Option<String> {
     let text = text.trim();
     match name {
         "history-keep" if is_ambiguous_history_keep(text) => Some(format!(
-            "{text} has no unit, so neither runs nor gc delete any history: write {text}d for days, or {text}s for seconds"
+            "{text} has no unit, so neither 'dblock run' nor 'dblock gc' deletes any history; use \
+             {text}d for days or {text}s for seconds"
         )),
         "history-keep" if lacks_unit(text) => Some(format!(
-            "{text} is read as seconds for gc, and runs don't delete any history: write {text}d for days, or {text}s for seconds"
+            "{text} has no unit, so 'dblock gc' reads it as seconds and 'dblock run' does not \
+             delete any history; use {text}d for days or {text}s for seconds"
         )),
         "keep" if lacks_unit(text) => Some(format!(
-            "{text} is read as seconds: write {text}d for days, or {text}s for seconds"
+            "{text} has no unit, so it is read as seconds; use {text}d for days or {text}s for \
+             seconds"
         )),
         _ => advice_on_months(text),
     }
@@ -75,7 +78,7 @@ pub(super) fn check_path_as_password(address: &Address) -> Option<String> {
     let path = expand_home(Path::new(text));
     let remedy = match origin {
         "DBLOCK_PASSWORD" => "DBLOCK_PASSWORD_FILE",
-        _ => "the setting password-file",
+        _ => "the password-file setting",
     };
 
     (path.is_absolute() && path.is_file()).then(|| {
@@ -105,18 +108,24 @@ pub(super) fn check_url(url: &str) -> Option<&'static str> {
 
     if has_repeated_login(parts) {
         Some(
-            "everything before the last '@' is read as one login: write the login once, as in \
-             //USER@a,b; within the login, write ',' as %2C",
+            "everything before the last '@' is treated as a single login; specify the login once, \
+             as in //USER@HOST1,HOST2, and encode a ',' in the user name or password as %2C",
         )
     } else if parts.path.contains([',', ';', '@']) {
         Some(
-            "everything after the first '/' is read as one path: write the path once, after the \
-             last host; within the path, write ',' as %2C, ';' as %3B and '@' as %40",
+            "everything after the first '/' is treated as a single path; specify the path once, \
+             after the last host, and within the path encode ',' as %2C, ';' as %3B and '@' as %40",
         )
     } else if has_two_values && !last_values.contains_key("host") {
-        Some("a parameter has two values, and only the last one is used: remove one of them")
+        Some(
+            "a parameter is repeated with different values, and only the last one is used; \
+            remove the duplicate",
+        )
     } else if has_remote_host && last_values.contains_key("socket") {
-        Some("it specifies both a host and a socket, and only the socket is used: remove one")
+        Some(
+            "the URL specifies both a host and a socket, but only the socket is used: remove one \
+            of them",
+        )
     } else {
         None
     }
@@ -150,8 +159,8 @@ pub(super) fn check_lock_file_path(
         || text.starts_with("file:")
         || config.is_some_and(|file| !belongs_to_working_directory(file));
     let why = format!(
-        "the lock file '{text}' is taken literally, so each working directory has its own locks; \
-         write an absolute path, or use --local"
+        "the lock file '{text}' is taken literally as a relative path, so each working directory \
+         has its own locks; use an absolute path, or use --local"
     );
 
     if path.is_relative() {
@@ -165,8 +174,9 @@ pub(super) fn check_lock_file_path(
     }
 
     if text.contains('?') || text.trim_end() != text {
-        let advice = "a '?' or a trailing space is part of the lock file's name; remove it for \
-                      all jobs at once";
+        let advice = "a '?' or a trailing space in the URL is treated as part of the lock file's \
+            name; if you remove it, do so for all jobs at the same time, because they will then \
+            use a different file";
         return Ok(Some(advice.to_owned()));
     }
     Ok(None)

@@ -313,7 +313,11 @@ fn a_new_password_is_used_only_while_the_settings_name_the_same_server() {
     home.write("config.toml", "url = 'postgres://jobs:old@db.a.test:1/ops'");
     let settings = home.settings("", &[]);
 
-    let refused = Err("the settings now name another server".to_owned());
+    let refused = Err(
+        "the settings now point to a different server, so dblock did not use that server's \
+             password here"
+            .to_owned(),
+    );
     for (server, expected) in [
         ("db.a.test:1", Ok("new".to_owned())),
         ("other.a.test:1", refused.clone()),

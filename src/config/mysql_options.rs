@@ -181,7 +181,8 @@ impl MysqlOptions {
         let field = Field::named(name).filter(|field| OPTIONS.contains(&field.name()));
         match (flag, field, value) {
             ("ssl-cipher" | "tls-ciphersuites", ..) if !is_own => layer.advice.push(format!(
-                "{origin}: {name} does not apply: dblock offers only ECDHE with AES-GCM or ChaCha20"
+                "{origin}: {name} does not apply to dblock, which supports only ECDHE with \
+                 AES-GCM or ChaCha20"
             )),
             ("ssl", ..) => self.ssl = Some((is_on, origin.to_owned())),
             ("ssl-verify-server-cert", ..) => self.verify = Some((is_on, origin.to_owned())),

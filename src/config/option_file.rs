@@ -119,7 +119,7 @@ impl Found {
                 [b'!', directive @ ..] => self.include(trim(directive), depth + 1, &wrong)?,
                 [b'[', rest @ ..] => match split_once(rest, |byte| byte == b']') {
                     (name, Some(_)) => group = Some(trim_end(name)),
-                    (_, None) => return Err(wrong("']' is missing after the name of the group")),
+                    (_, None) => return Err(wrong("missing ']' after the group name")),
                 },
                 _ if self.settings.len() >= MAX_SETTINGS => {
                     return Err(wrong("the option files have more than 100000 options"));
@@ -159,7 +159,10 @@ impl Found {
         let path = Path::new(OsStr::from_bytes(trim(path)));
 
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
-            return Err(wrong("too many includes; remove the circular one"));
+            return Err(wrong(
+                "too many includes; check for a file that includes itself, directly \
+                or indirectly",
+            ));
         }
         if depth >= MAX_DEPTH {
             self.note_include_too_deep(path);
@@ -199,7 +202,7 @@ impl Found {
             "is ignored"
         };
         let why = format!(
-            "{} {how}, because includes are nested ten deep",
+            "{} {how}, because includes are nested ten levels deep",
             path.display()
         );
 

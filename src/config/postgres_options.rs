@@ -62,7 +62,7 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
         if !own.has(Field::Host) && environment.get(name).is_some() {
             return Err(invalid_value(
                 name,
-                "dblock does not read it; name the host in the URL",
+                "dblock does not support this variable; specify the host in the URL instead",
             ));
         }
     }
@@ -72,7 +72,8 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
             .get(name)
             .is_some_and(|value| value == "require")
         {
-            let why = "dblock cannot enforce 'require'; set the variable only for the job";
+            let why = "dblock cannot enforce the value 'require'; set this variable only for the \
+                job, not for dblock itself";
             return Err(invalid_value(name, why));
         }
     }
@@ -141,8 +142,8 @@ pub(super) fn store_chosen_by_variable_warning(fields: &Fields) -> Option<String
             && origin == name
         {
             return Some(format!(
-                "{name} determines where the locks are stored, so jobs without it use different locks; add \
-                 the {} to the URL in the configuration file",
+                "{name} determines where the locks are stored, so jobs that run without this \
+                 variable use different locks; add the {} to the URL in the configuration file",
                 field.name()
             ));
         }
@@ -245,7 +246,9 @@ fn read_owner_only_file(path: &Path) -> io::Result<Vec<u8>> {
         return Err(io::Error::other("it is not a regular file"));
     }
     if metadata.mode() & 0o077 != 0 {
-        return Err(io::Error::other("others have access to it; chmod 600 it"));
+        return Err(io::Error::other(
+            "other users have access to it; run 'chmod 600' on the file",
+        ));
     }
     read_text(path)
 }

@@ -20,7 +20,9 @@ pub(super) fn rereading_login_source(
     let read = move |_| match merge() {
         Ok(fields) if server_identity(&fields) == first_server => Ok(fields),
         Ok(_) => Err(StoreError::Denied(
-            "the settings now name another server".into(),
+            "the settings now point to a different server, so dblock did not use that server's \
+             password here"
+                .into(),
         )),
         Err(error) => Err(StoreError::Denied(error.to_string())),
     };
@@ -82,7 +84,7 @@ fn run_password_command(
             return Err(StoreError::Unreachable(message(&what)));
         }
         Err(CaptureError::Failed(why)) => {
-            let what = format!("failed: {why}; run it by hand to see why");
+            let what = format!("failed: {why}; run the command manually to find the cause");
             return Err(StoreError::Denied(message(&what)));
         }
     };

@@ -86,7 +86,7 @@ pub(super) fn world_readable_warning(path: &Path) -> Option<String> {
     }
     let shown = path.display();
     Some(format!(
-        "every user of this host can read the password in {shown}; chmod o-r it"
+        "every user of this host can read the password in {shown}; run 'chmod o-r' on that file"
     ))
 }
 

@@ -40,7 +40,7 @@ pub(super) fn unknown_name_message(name: &str, known: &[&str]) -> String {
     match most_similar_name(name, known) {
         Some(nearest) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
         None => format!(
-            "unknown name '{name}'; the names supported are {}",
+            "unknown name '{name}'; the supported names are {}",
             known.join(", ")
         ),
     }

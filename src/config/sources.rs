@@ -37,17 +37,17 @@ pub(crate) fn no_store_error() -> ConfigError {
     if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
         return ConfigError::Config(format!(
             "no store is configured inside this job: a job does not inherit DBLOCK_URL, --url or \
-             --local; set DBLOCK_URL and give the outer 'dblock run' --pass-credentials, or put \
-             the URL in {file}"
+             --local; either set DBLOCK_URL and add --pass-credentials to the outer 'dblock run', \
+             or put the URL in {file}"
         ));
     }
 
     let stores = store::offers();
     let names: Vec<_> = stores.iter().map(|store| store.names.join(", ")).collect();
     ConfigError::Config(format!(
-        "{NO_STORE}: put url = \"mysql://USER@HOST/DATABASE\" in \
-         {file} (or set DBLOCK_URL or --url), or use --local to lock on this \
-         host only; 'dblock help connection' has the URLs for {}",
+        "{NO_STORE}: put url = \"mysql://USER@HOST/DATABASE\" in {file} (or set DBLOCK_URL or \
+         --url), or use --local to lock on this host only; see 'dblock help connection' for the \
+         URL formats for {}",
         names.join(", ")
     ))
 }
@@ -294,7 +294,7 @@ impl Sources {
         };
         let url = url
             .to_str()
-            .ok_or_else(|| invalid_value(&origin, "it is not UTF-8"))?;
+            .ok_or_else(|| invalid_value(&origin, "the value is not UTF-8"))?;
         let address = Address::read(url, &origin).map_err(|why| invalid_value(&origin, why))?;
 
         if let Some(path) = address.fields.get(Field::Path) {
@@ -310,8 +310,9 @@ impl Sources {
         }
         if layer.schema.is_some() {
             layer.advice.push(format!(
-                "{origin}: the schema in the URL does not separate locks, because they always go \
-                 into the schema dblock; use another database, or other keys"
+                "{origin}: URLs that differ only in their schema share the same locks, because \
+                 locks are always stored in the schema 'dblock'; to keep them separate, use a \
+                 different database or different keys"
             ));
         }
 

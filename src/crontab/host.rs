@@ -120,7 +120,7 @@ pub(super) fn shell_requirement(
     let bash_env = host.read_script(job.variable("BASH_ENV")?, job.user, job.path())?;
     if bash_env.lines().any(|line| defines_function(line, program)) {
         return Some(ShellRequirement {
-            what: "a function of BASH_ENV",
+            what: "a function defined in BASH_ENV",
             is_certain: true,
         });
     }

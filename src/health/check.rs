@@ -83,7 +83,10 @@ impl CheckResult {
                 if overview.facts(key).is_only_a_service() {
                     continue;
                 }
-                let text = format!("\"{key}\" of {who} expired and was never released");
+                let text = format!(
+                    "the lease on \"{key}\" held by {who} expired and was never \
+                    released"
+                );
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             } else if row.state.is_live() && is_held_too_long {
                 let held = format_duration(row.held);
@@ -121,7 +124,7 @@ impl CheckResult {
             };
             let ago = format_duration(schedule.job.now.since(since));
             let every = format_frequency(schedule);
-            let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
+            let text = format!("\"{key}\" is due {every}, but has not succeeded for {ago}");
             self.add(Level::Critical, text, Some(diagnosis));
         } else if service::diagnose(facts).is_some() {
             self.add(Level::Critical, format!("\"{key}\""), Some(diagnosis));
@@ -153,7 +156,7 @@ impl CheckResult {
             SuccessAge::OlderThan(max_age, at) => {
                 let max_age = format_duration(max_age);
                 let at = format_full_time(at);
-                format!("\"{key}\" has not succeeded in the last {max_age}, last success {at}")
+                format!("\"{key}\" has not succeeded in the last {max_age} (last success: {at})")
             }
             SuccessAge::Never => format!("\"{key}\" has no successful run on record"),
         };

@@ -44,7 +44,10 @@ pub(super) fn describe(
 pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> String {
     match old_host {
         Some(host) => {
-            format!("{advice} (upgrade dblock on {host} first: its version refuses --grace)")
+            format!(
+                "{advice} (upgrade dblock on {host} first, because the version there does not \
+                support --grace)"
+            )
         }
         None => advice,
     }
@@ -53,16 +56,19 @@ pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> Strin
 /// Describes two commands that may be one job or two, and says what to do in each case.
 pub(crate) fn describe_suspicion(suspicion: &Suspicion) -> (String, String) {
     let [one, other] = describe_jobs(&suspicion.jobs);
-    let mut problem =
-        format!("{one} and {other} may be two jobs, of which only one runs each time");
+    let mut problem = format!(
+        "{one} and {other} may be two jobs that share a key, in which case only one of \
+            them runs each time"
+    );
     if suspicion.count > 2 {
         problem += &format!(
-            " (its hosts have at least {} different commands)",
+            " (the hosts use at least {} different commands for this key)",
             suspicion.count
         );
     }
 
-    let step = "if they are one job, do nothing; if both have to run, give each its own --key";
+    let step = "if they are the same job, do nothing; if both have to run, give each one its own \
+        --key";
     (problem, step.to_owned())
 }
 
@@ -76,7 +82,10 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
         } => {
             let times = list_times(starts, now);
             let step = advice_for_start_times(*delay, *are_late, *offset);
-            (format!("starts do not fit --every: {times}"), step)
+            (
+                format!("the start times do not match --every: {times}"),
+                step,
+            )
         }
         Mismatch::TooOften { interval, runs } => {
             let problem = format!(
@@ -84,25 +93,31 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 format_duration(*interval),
                 list_times(runs, now)
             );
-            let step = "make --every match the scheduler, or have the scheduler start it less \
-                often; dblock skips a run only in the first half of the interval";
+            let step = "make --every match the scheduler, or have the scheduler start the job \
+                less often (dblock only skips runs that start in the first half of the --every \
+                interval)";
             (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
             let mut step = "if both have to run, give each job its own --key".to_owned();
             if jobs[0].schema != jobs[1].schema {
-                step += " or database: a schema in the URL does not separate locks";
+                step += " or its own database (jobs that use different schemas still share the \
+                    same locks)";
             }
-            let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
+            let problem = format!(
+                "two different jobs use this key: {ran} ran, but {dropped} did \
+                not"
+            );
             (problem, MismatchStep::without_grace(step))
         }
         Mismatch::Clock { host, skew } => {
             let difference = format_duration(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
-            let problem = format!("the clock of {host} is {difference} {side} the store's");
+            let problem = format!("the clock on {host} is {difference} {side} the store's clock");
             let step = format!(
-                "synchronize the clock of {host}; run 'dblock doctor' on that host to compare the clocks"
+                "synchronize the clock on {host}; to compare it with the store's clock, run \
+                 'dblock doctor' on that host"
             );
             (problem, MismatchStep::without_grace(step))
         }
@@ -117,9 +132,9 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 .join(", ");
             let (what, step) = if *have_same_fields {
                 let step = MismatchStep::without_grace(
-                    "give all hosts, or their crontabs, the same time zone",
+                    "set the same time zone on all hosts, or in all of their crontabs",
                 );
-                ("zone", step)
+                ("time zone", step)
             } else {
                 let step = MismatchStep {
                     text:
@@ -127,10 +142,11 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                             .to_owned(),
                     suggests_grace: true,
                 };
-                ("time", step)
+                ("schedule", step)
             };
             let problem = format!(
-                "the hosts disagree about the {what}, and each runs the job: {hosts_and_times}"
+                "the hosts disagree about the {what}, so each of them runs the job: \
+                 {hosts_and_times}"
             );
             (problem, step)
         }
@@ -152,16 +168,16 @@ fn advice_for_start_times(
 ) -> MismatchStep {
     let Some(delay) = delay else {
         return MismatchStep::without_grace(
-            "make --every match the scheduler. Or start the job at the same times on all hosts, \
-             and put those times in --every as a cron expression",
+            "either make --every match the scheduler, or start the job at the same times on all \
+             hosts and put those times in --every as a cron expression",
         );
     };
 
     let mut steps = Vec::new();
     if let Some(offset) = offset.map(format_utc_offset) {
         steps.push(format!(
-            "the times would match at {offset}: begin --every with CRON_TZ= and the scheduler's \
-             time zone"
+            "the times would match in time zone {offset}, so put CRON_TZ=ZONE at the start of \
+             --every, where ZONE is the scheduler's time zone"
         ));
     }
 
@@ -174,7 +190,7 @@ fn advice_for_start_times(
     if may_be_late {
         let grace = suggested_grace(delay);
         steps.push(format!(
-            "if the job may start this late, add --grace {grace}"
+            "if it is OK for the job to start this late, add --grace {grace}"
         ));
     }
 
@@ -225,7 +241,10 @@ pub(crate) fn dropped_start_warning(
 fn describe_jobs([first, second]: &[JobIdentity; 2]) -> [String; 2] {
     let look_alike = shown_command(&first.command) == shown_command(&second.command);
     let other = if look_alike && first.schema == second.schema {
-        format!("one that ends differently (on {})", second.host)
+        format!(
+            "a similar command with a different ending (on {})",
+            second.host
+        )
     } else {
         describe_job(second)
     };

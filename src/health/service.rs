@@ -69,7 +69,7 @@ fn diagnose_blocked(facts: Facts<'_>, service: &Service, block: &Holder) -> Diag
     let since = facts.format_time(service.down_since());
     let who = &block.claimant;
     let headline = format!(
-        "down since {since}, blocked for {}{}",
+        "down since {since}; the key has been blocked for {}{}",
         format_duration(block.held),
         note_suffix(who)
     );
@@ -89,18 +89,18 @@ fn diagnose_down(facts: Facts<'_>, service: &Service) -> Diagnosis {
 
     let since = facts.format_time(service.down_since());
     let mut headline = format!(
-        "not up since {since}; {}",
+        "it has not been up since {since}; {}",
         describe_run(facts, service, run)
     );
     let mut step = if has_exited_at_once(run) {
         format!(
-            "check its command on {}: a job that exits when its work is done needs --every, and a \
-             daemon has to stay in the foreground",
+            "check the service's command on {}: a job that exits when its work is done needs \
+             --every, and a daemon has to stay in the foreground",
             run.host
         )
     } else {
         format!(
-            "check the service manager and its log, starting with {}",
+            "check the service manager and its log on each host, starting with {}",
             run.host
         )
     };
@@ -110,9 +110,9 @@ fn diagnose_down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     } else if let Some(row) = facts.blocking_row() {
         headline += &format!("; the key is {}", describe_obstacle(row));
         if service.is_holder_late_to_report(row) {
-            headline += ", and that run has not registered as a service";
+            headline += "; the run that holds it has not registered as a service";
             step = format!(
-                "look at the log of that run, by {}",
+                "look at the log of that run, which was started by {}",
                 user_at_host(&row.claimant)
             );
         }
@@ -161,11 +161,12 @@ pub(super) fn with_advice_on_old_schedule(diagnosis: Diagnosis, facts: Facts<'_>
     }
 
     let headline = format!(
-        "{}; it now runs as a service, but still has its schedule",
+        "{}; it now runs as a service, but its old schedule is still in the store",
         diagnosis.headline
     );
     let retire = facts.suggester.command_for_key("retire", facts.key);
-    let restart = NextStep::Sentence("restart the service so that it is declared again".to_owned());
+    let restart =
+        NextStep::Sentence("restart the service so that it registers itself again".to_owned());
     Diagnosis::with_command_step(diagnosis.kind, &headline, &retire)
         .with_follow_up(FollowUp::new("then", "then", restart))
         .warning_if(diagnosis.is_warning)

@@ -52,7 +52,7 @@ pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
     let job = recorded_command::short_name(&job_command);
     let effect = match row.kind {
         Kind::Run => format!("stops {job} on {}; {next}", row.claimant.host),
-        Kind::Acquire | Kind::Block => format!("frees it at once; {next}"),
+        Kind::Acquire | Kind::Block => format!("frees the key at once; {next}"),
     };
     Remedy { command, effect }
 }
@@ -66,7 +66,8 @@ fn advice_before_first_run(facts: Facts<'_>) -> String {
     // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
     if facts.past.details.has_at_most_once() {
         format!(
-            "it has --at-most-once, so make sure that no host has begun this work; {SET_VARIABLES}"
+            "the job uses --at-most-once, so make sure that no host has already started this run; \
+             {SET_VARIABLES}"
         )
     } else {
         SET_VARIABLES.to_owned()
@@ -166,7 +167,8 @@ impl<'a> Rerun<'a> {
             && !facts.is_held()
         {
             let step = format!(
-                "check how far the job got on {host}; because of --at-most-once, no host runs it again"
+                "check how far the job got on {host}; because of --at-most-once, no host will run \
+                 it again"
             );
             return with_at_most_once_choices(
                 facts,
@@ -194,7 +196,7 @@ impl<'a> Rerun<'a> {
             // Without a schedule, no later run is sure to clear the problem, so offer `resolve`.
             diagnosis = diagnosis.with_follow_up(FollowUp::new(
                 "or",
-                "if it need not run again",
+                "if it does not need to run again",
                 NextStep::Command(resolve_command(facts)),
             ));
         } else if kind.policy().symptom == Symptom::FailedRun {
@@ -246,9 +248,12 @@ fn advice_if_key_is_busy(facts: Facts<'_>) -> Option<String> {
         let left = format_duration(row.remaining);
         return Some(match (row.state, row.kind) {
             (State::Closing, _) => format!("wait: the key reopens in {left}"),
-            (State::Revoked, _) => format!("wait: {host} must stop within {left}"),
+            (State::Revoked, _) => format!("wait: the job on {host} must stop within {left}"),
             (_, Kind::Run) => format!("wait: {host} is running it now"),
-            _ => format!("ask {}, who holds the key", user_at_host(&row.claimant)),
+            _ => format!(
+                "ask {} why they are holding the key",
+                user_at_host(&row.claimant)
+            ),
         });
     }
 

@@ -87,12 +87,13 @@ pub(crate) fn candidates_for_key(outers: &[OuterLease], key: &Key) -> Vec<Candid
     let mut candidates = Vec::new();
     for outer in outers.iter().rev().filter(|outer| outer.key == *key) {
         let proof = match &outer.place {
-            None => Err("the environment does not contain the path of its lease file".to_owned()),
+            None => Err("the path of the lease file is missing from the environment".to_owned()),
             Some(place) => match place.read(&outer.owner) {
                 LeaseReading::Not(_) => continue,
                 LeaseReading::Unreadable(why) => Err(format!("cannot read its lease file: {why}")),
                 LeaseReading::Held(..) if !processes::is_below(place.pid) => {
-                    let why = "this process is not a descendant of the dblock that holds it";
+                    let why = "this process is not a descendant of the dblock process that holds \
+                        the key";
                     Err(why.to_owned())
                 }
                 LeaseReading::Held(record, _) => Ok(record),

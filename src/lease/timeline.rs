@@ -30,7 +30,8 @@ pub(crate) struct Timeline {
 /// The error for a grace period that is too long for the TTL.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error(
-    "a grace period of {} is too long for a TTL of {}: with the safety margin of {} it may be at most {}",
+    "a grace period of {} is too long for a TTL of {}: allowing for the safety margin of {}, the \
+     maximum is {}",
     display_duration(.grace), display_duration(.ttl), display_duration(.margin), display_duration(.most)
 )]
 pub struct GraceError {
@@ -213,8 +214,8 @@ mod tests {
         assert_eq!(
             refused.map_err(|e| e.to_string()),
             Err(
-                "a grace period of 5s is too long for a TTL of 10s: with the safety margin of 500ms \
-                 it may be at most 4s 500ms"
+                "a grace period of 5s is too long for a TTL of 10s: allowing for the safety margin of 500ms, \
+                 the maximum is 4s 500ms"
                     .into()
             )
         );

@@ -22,11 +22,12 @@ impl Console {
             .join(", ");
         match why {
             Survivors::Leftovers => self.warn(&format_args!(
-                "the job has ended, but some of its processes are still running and hold \
-                 \"{key}\": pid {pids}; to leave a server running, use --leftovers leave"
+                "the job has ended, but \"{key}\" is still held because some of the job's \
+                 processes are still running (pid {pids}); to leave a server running, use \
+                 --leftovers leave"
             )),
             Survivors::Unkillable => self.warn(&format_args!(
-                "warning: processes of the job under \"{key}\" cannot be killed: pid {pids}"
+                "warning: some processes of job \"{key}\" cannot be killed (pid {pids})"
             )),
         }
     }
@@ -56,32 +57,36 @@ fn describe_note(key: &Key, note: &Note) -> String {
         Note::Renewed(took) => format!("\"{key}\" renewed in {}", format_exact_duration(*took)),
         Note::RenewalFailed(why) => format!("renewing \"{key}\" failed: {why}"),
         Note::RenewalsFailing(why, left) => format!(
-            "cannot renew \"{key}\", still trying; the job will be stopped in {}: {why}",
+            "cannot renew the lock on \"{key}\", but dblock is still trying; the job will be \
+             stopped in {} if this continues: {why}",
             format_duration(*left)
         ),
-        Note::Recovered => format!("renewing \"{key}\" is working again"),
-        Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
+        Note::Recovered => format!("renewal of the lock on \"{key}\" is working again"),
+        Note::Stopping(loss) => {
+            format!("the lock on \"{key}\" has been lost ({loss}), so dblock is stopping the job")
+        }
         Note::Killing(sig) => {
             let signal = signals::name(sig.number());
             format!(
-                "the job under \"{key}\" did not end in time after {signal}, so dblock is killing it; \
-                     --kill-after gives it more time"
+                "job \"{key}\" is still running after {signal}, so dblock is killing it; use \
+                 --kill-after to give the job more time to exit"
             )
         }
         Note::LostBefore => format!(
-            "warning: \"{key}\" was already lost when the job ended; another job may have run \
-                 at the same time"
+            "warning: the lock on \"{key}\" was already lost when the job ended; another job may \
+             have run at the same time"
         ),
         Note::NotReleased(why, Duration::ZERO) => format!(
-            "warning: \"{key}\" could not be released before it expired, so another host may \
-                 repeat the job: {why}"
+            "warning: the lock on \"{key}\" could not be released before it expired, so another \
+             host may repeat the job: {why}"
         ),
         Note::NotReleased(why, left) => format!(
-            "warning: \"{key}\" could not be released and expires in {}: {why}",
+            "warning: the lock on \"{key}\" could not be released and will expire in {}: {why}",
             format_duration(*left)
         ),
         Note::Unconfirmed(why) => format!(
-            "warning: after a failover, another host may repeat the job under \"{key}\": {why}"
+            "warning: the release of the lock on \"{key}\" may not have been replicated, so if \
+             the store fails over, another host may repeat the job: {why}"
         ),
     }
 }

@@ -28,26 +28,29 @@ pub(crate) fn explain_skip(
             let next = match start.every {
                 Every::Calendar(_) => format_time_with_zone(start.next, now),
                 Every::Interval(interval) => format!(
-                    "{} (it runs if started after {})",
+                    "{} (but will run if started after {})",
                     format_time_from_now(*next_in),
                     format_time_from_now(next_in.saturating_sub(interval / 2))
                 ),
             };
             format!(
-                "\"{key}\" was already done by {host} at {ended}, due again at {next}; leave out \
-                 --every to run it now"
+                "\"{key}\" was already done by {host} at {ended}, and is due again at {next}; \
+                 leave out --every to run it now"
             )
         }
         SkipReason::Running => explain_busy(key, holders),
         SkipReason::Overrun => explain_not_run(key, start, &explain_busy(key, holders)),
         SkipReason::OutOfTries(count) => {
-            let why =
-                format!("it has used up its tries ({count}); leave out --tries to run it now");
+            let why = format!(
+                "it has reached the --tries limit (attempts so far: {count}); leave out \
+                    --tries to run it now"
+            );
             explain_not_run(key, start, &why)
         }
         SkipReason::AlreadyStarted { host } => {
             let why = format!(
-                "it was already started on {host}, and --at-most-once allows no second run; see '{}'",
+                "it was already started on {host}, and --at-most-once does not allow a second \
+                 run; see '{}'",
                 command_for_key("status", key)
             );
             explain_not_run(key, start, &why)
@@ -58,7 +61,10 @@ pub(crate) fn explain_skip(
             explain_not_run(key, start, why)
         }
         SkipReason::Resolved { by } => {
-            format!("\"{key}\" was resolved by {by}; leave out --every to run it now")
+            format!(
+                "this run was skipped because {by} marked \"{key}\" as resolved; leave out \
+                --every to run it now"
+            )
         }
     }
 }
@@ -98,10 +104,13 @@ pub(crate) fn explain_once_or_order_skip(mark: &Mark) -> String {
     let note = note_suffix(&mark.setter);
 
     match mark.kind {
-        MarkKind::Done => format!("\"{key}\" was done {ago} ago by {who}{note}"),
+        MarkKind::Done => format!(
+            "this run was skipped because \"{key}\" was done {ago} ago by \
+            {who}{note}"
+        ),
         MarkKind::Started(number) => format!(
-            "this run was overtaken: --order {number} was started under \"{key}\" {ago} ago by \
-             {who}{note}"
+            "this run was skipped because a newer run of \"{key}\" (--order {number}) was started \
+             {ago} ago by {who}{note}"
         ),
     }
 }
@@ -124,28 +133,48 @@ pub(crate) fn explain_busy(key: &Key, holders: &[Holder]) -> String {
     let state = match row.state {
         _ if row.is_settling() => format!("cannot be granted for another {left}"),
         State::Held if row.is_intent() => {
-            format!("goes to {who} once its shared holders have finished")
+            format!("will go to {who} once the shared holders have finished")
         }
         State::Held if row.is_shared() => {
             match holders.iter().filter(|row| row.is_shared()).count() {
-                1 => format!("has been shared {by}, {health}"),
-                count => format!("has {count} shared holders, one {by}, {health}"),
+                1 => format!("has been held in shared mode {by}, {health}"),
+                count => format!(
+                    "has {count} shared holders, and one of their leases has been \
+                    held {by}, {health}"
+                ),
             }
         }
         State::Held | State::Expired if slots > 1 && holders.len() > 1 => {
-            return format!("all {slots} slots of \"{key}\" are held, one {by}, {health}{note}");
+            return format!(
+                "all {slots} slots of \"{key}\" are in use, and one of them has been \
+                held {by}, {health}{note}"
+            );
         }
         State::Held | State::Expired => format!("has been held {by}, {health}"),
         State::Revoked => match &row.revocation {
-            Some(revoked) => format!("has been held {by}, {left} left at most, {revoked}"),
-            None => format!("has been held {by}, {left} left at most, revoked"),
+            Some(revoked) => format!(
+                "has been held {by}, but the lease will end within {left} \
+                because it was {revoked}"
+            ),
+            None => format!(
+                "has been held {by}, but the lease will end within {left} because it \
+                was revoked"
+            ),
         },
-        State::Closing => format!("{closed}, last granted {held} ago to {who}"),
+        State::Closing => format!(
+            "{closed} because it was recently held by {who}, which acquired \
+            it {held} ago"
+        ),
         State::Done => {
-            format!("was already done by {who}, which got the lock {held} ago, and {closed}")
+            format!(
+                "{closed} because the job was already done by {who}, which acquired the lock \
+                {held} ago"
+            )
         }
         State::Blocked if row.has_no_end() => format!("has been blocked {by}"),
-        State::Blocked => format!("has been blocked {by}, for another {left}"),
+        State::Blocked => {
+            format!("has been blocked {by}, and will stay blocked for another {left}")
+        }
     };
 
     format!("\"{key}\" {state}{note}")
@@ -157,10 +186,10 @@ fn describe_lease_health(row: &Holder) -> String {
         (_, Kind::Run) => {
             let silent = format_duration(row.time_since_renewal());
             let command = shown_command(&row.claimant.command);
-            format!("alive {silent} ago, running {command}")
+            format!("which was alive {silent} ago and is running {command}")
         }
         // Nothing renews a lease that is held by hand, so only its end matters.
-        (_, Kind::Acquire | Kind::Block) => format!("{} left", format_duration(row.remaining)),
+        (_, Kind::Acquire | Kind::Block) => format!("with {} left", format_duration(row.remaining)),
     }
 }
 
@@ -169,10 +198,10 @@ pub(crate) fn describe_obstacle(row: &Holder) -> String {
     let host = &row.claimant.host;
     let held = format_duration(row.held);
     match row.state {
-        State::Held | State::Revoked => format!("held by {host} for {held}"),
+        State::Held | State::Revoked => format!("held by {host}, which acquired it {held} ago"),
         State::Expired => format!("the lease held by {host} has expired"),
         State::Closing | State::Done => format!("closed after a run on {host}"),
-        State::Blocked => format!("blocked from {host} for {held}"),
+        State::Blocked => format!("blocked by a user on {host}, who set the block {held} ago"),
     }
 }
 
@@ -203,7 +232,7 @@ pub(crate) fn explain_busy_as_last_seen(key: &Key, holders: &[Holder], ago: Dura
 
     let ago = format_duration(ago);
     let note = note_suffix(&row.claimant);
-    format!("\"{key}\", as last seen {ago} ago, was {state}{note}")
+    format!("when last seen {ago} ago, \"{key}\" was {state}{note}")
 }
 
 /// Adds a waiter's position in the queue to the `obstacle` that it is waiting for.
@@ -241,7 +270,7 @@ pub(crate) fn describe_removed_lease(row: &Holder) -> String {
     let note = note_suffix(&row.claimant);
 
     let mut text = format!(
-        "\"{}\" of {}, granted {held} ago",
+        "\"{}\" held by {}, granted {held} ago",
         grant.key,
         HolderDisplay(row)
     );

@@ -32,8 +32,8 @@ impl Address {
         let url = trim_url(url);
         if url.starts_with(['"', '\'']) {
             return Err(UrlError::new(
-                "it begins with a quote: remove the quotes, which 'docker --env-file' and similar \
-                 tools do not strip",
+                "the URL begins with a quote: remove the quotes ('docker --env-file' and similar \
+                 tools do not strip them)",
             ));
         }
         let converted = keywords::to_url(url).transpose().map_err(UrlError::new)?;

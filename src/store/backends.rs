@@ -100,7 +100,8 @@ impl StoreKind {
         self.driver.as_ref().ok_or_else(|| {
             let feature = self.scheme;
             UrlError::new(format!(
-                "this dblock was built without the Cargo feature '{feature}'"
+                "this build of dblock does not support that store: it was built without the Cargo \
+                 feature '{feature}'"
             ))
         })
     }

@@ -76,8 +76,8 @@ impl Capabilities {
                 let nearest = ttl.get().max(shortest).min(longest);
                 let suggestion = format_duration(nearest).to_string().replace(' ', "");
                 Some(format!(
-                    "{option}: {} is outside the range that {own} supports, {} to {}; \
-                     write {option} {suggestion}",
+                    "{option}: {} is outside the range that {own} supports ({} to {}); use \
+                     {option} {suggestion}",
                     format_duration(ttl.get()),
                     format_duration(shortest),
                     format_duration(longest)
@@ -117,7 +117,7 @@ impl Feature {
             .iter()
             .filter(|store| !store.lacks.contains(&self))
             .flat_map(|store| store.names.iter().copied());
-        format!("needs a lock in {}", join_with_or(names))
+        format!("requires {}", join_with_or(names))
     }
 }
 
@@ -153,9 +153,7 @@ mod tests {
         let closing = Requirement::Feature(Feature::Closing);
         assert_eq!(
             refusal(&plain, "--once-per", closing).as_deref(),
-            Some(
-                "ZooKeeper does not support --once-per, which needs a lock in MySQL, MariaDB or SQLite"
-            )
+            Some("ZooKeeper does not support --once-per, which requires MySQL, MariaDB or SQLite")
         );
         assert_eq!(refusal(&all[0], "--once-per", closing), None);
         let by_hand = Requirement::Feature(Feature::ByHand);
@@ -166,12 +164,12 @@ mod tests {
         assert_eq!(
             refusal(&plain, "--ttl", ttl(600)).as_deref(),
             Some(
-                "--ttl: 10m is outside the range that ZooKeeper supports, 4s to 40s; write --ttl 40s"
+                "--ttl: 10m is outside the range that ZooKeeper supports (4s to 40s); use --ttl 40s"
             )
         );
         assert_eq!(
             Feature::Sql.needs_one_of(&[]),
-            "needs a lock in a store that this build does not include"
+            "requires a store that this build does not include"
         );
     }
 }

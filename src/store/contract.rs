@@ -226,13 +226,13 @@ pub trait Store: Debug + Send {
 
     /// Returns the latest history entries that match, in the order of their ends.
     fn history(&mut self, _query: &Query) -> Result<Vec<Entry>> {
-        Err(StoreError::not_offered("a history"))
+        Err(StoreError::not_offered("run history"))
     }
 
     /// Like `history`, but reads only the next page of `span`, in a time that does not depend on
     /// the size of the history. The query's limit applies to this page.
     fn history_page(&mut self, _query: &Query, _span: Span) -> Result<HistoryPage> {
-        Err(StoreError::not_offered("a history"))
+        Err(StoreError::not_offered("run history"))
     }
 
     /// Like `history_page`, but the query's host is only a preselection. The page has at least the
@@ -303,7 +303,7 @@ pub trait Store: Debug + Send {
     /// Lets the runs of all hosts delete old history from now on.
     #[doc(hidden)]
     fn enable_trimming(&mut self) -> Result<()> {
-        Err(StoreError::not_offered("a history"))
+        Err(StoreError::not_offered("run history"))
     }
 
     /// Counts an attempt that gave up because the key was busy. Does nothing without

@@ -107,11 +107,11 @@ impl Finding {
     /// Judges the size of a cluster that works while more than half of its voters do.
     pub(super) fn for_voter_count(check: &'static str, voters: usize) -> Self {
         let remedy = "run three or five voting servers";
-        let few = "while one server is down, no job starts, and running jobs are killed when \
-                   their leases end";
-        let even = "an even number of servers tolerates no more failures than the odd number below it, and a 50/50 network \
-                    split stops all jobs";
-        Self::fine(check, format!("{voters} voting"))
+        let few = "if one server goes down, no job can start, and running jobs are killed when \
+            their leases expire";
+        let even = "with an even number of servers, the extra server adds no fault tolerance, and \
+            a 50/50 network split would stop all jobs";
+        Self::fine(check, format!("voting servers: {voters}"))
             .warn_if(voters < 3, few, remedy)
             .warn_if(voters.is_multiple_of(2), even, remedy)
     }

@@ -17,9 +17,12 @@ pub(super) fn to_url(text: &str) -> Option<Result<String, &'static str>> {
 fn keywords_to_url(mut rest: &str) -> Result<String, &'static str> {
     let mut pairs = Vec::new();
     while !rest.trim().is_empty() {
-        let (keyword, after_keyword) =
-            split_keyword(rest).ok_or("write KEYWORD=VALUE, with quotes around spaces")?;
-        let (value, after_value) = split_value(after_keyword).ok_or("a quote is not closed")?;
+        let (keyword, after_keyword) = split_keyword(rest).ok_or(
+            "expected KEYWORD=VALUE; put quotes around a value that \
+                contains spaces",
+        )?;
+        let (value, after_value) =
+            split_value(after_keyword).ok_or("a closing quote is missing")?;
 
         let encoded = utf8_percent_encode(&value, NON_ALPHANUMERIC);
         pairs.push(format!("{keyword}={encoded}"));

@@ -152,7 +152,7 @@ fn if_history<T: Default>(
 fn require_history(store: &mut impl Backend) -> Result<&mut dyn History> {
     store
         .as_history()
-        .ok_or_else(|| StoreError::not_offered("a history"))
+        .ok_or_else(|| StoreError::not_offered("run history"))
 }
 
 impl<B: Backend> Store for B {

@@ -28,11 +28,11 @@ impl Secret {
         if text.is_empty() {
             Some("is empty")
         } else if text.ends_with(['\r', '\n']) {
-            Some("ends with a newline, which counts as part of it")
+            Some("ends with a newline, which is treated as part of the password")
         } else if text.trim() != text {
-            Some("begins or ends with whitespace, which counts as part of it")
+            Some("begins or ends with whitespace, which is treated as part of the password")
         } else if is_quoted('"') || is_quoted('\'') {
-            Some("has quotes around it, which count as part of it")
+            Some("is enclosed in quotes, which are treated as part of the password")
         } else {
             None
         }
@@ -42,7 +42,10 @@ impl Secret {
     /// Messages may show that part, and would leak the password.
     pub(super) fn reject_embedded_password(text: &str) -> Result<(), &'static str> {
         if password_in_parameter(text.as_bytes()).is_some() {
-            return Err("write '?' before the first parameter, and '&' before the others");
+            return Err(
+                "the URL has the wrong separator before the password; put '?' before the first \
+                 parameter and '&' before the others",
+            );
         }
         Ok(())
     }

@@ -30,7 +30,9 @@ pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
         }
         fsetxattr(to, &**name, value, XattrFlags::empty()).map_err(|error| {
             let name = String::from_utf8_lossy(name);
-            io::Error::other(format!("cannot keep its attribute {name}: {error}"))
+            io::Error::other(format!(
+                "cannot preserve the file's extended attribute {name}: {error}"
+            ))
         })?;
     }
     Ok(())

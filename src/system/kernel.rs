@@ -15,7 +15,7 @@ use super::processes;
 
 /// A system call that the kernel, or a filter in front of it, has refused.
 #[derive(Debug, thiserror::Error)]
-#[error("the kernel refuses {call} ({errno:?}), which dblock needs to {purpose}")]
+#[error("the kernel rejected {call} ({errno:?}), which dblock uses to {purpose}")]
 pub(crate) struct RefusedCall {
     call: &'static str,
     purpose: &'static str,
@@ -33,12 +33,12 @@ struct RequiredCall {
 const FOR_A_LEASE: [RequiredCall; 3] = [
     RequiredCall {
         call: "clock_gettime(CLOCK_BOOTTIME)",
-        purpose: "time a lease",
+        purpose: "measure the time left on a lease",
         probe: || clock_gettime(ClockId::CLOCK_BOOTTIME).map(drop),
     },
     RequiredCall {
         call: "a timerfd on CLOCK_BOOTTIME",
-        purpose: "time a lease",
+        purpose: "measure the time left on a lease",
         probe: || Timer::new()?.set(None),
     },
     RequiredCall {
@@ -57,17 +57,17 @@ const FOR_A_JOB: [RequiredCall; 5] = [
     },
     RequiredCall {
         call: "waitid",
-        purpose: "see a job end",
+        purpose: "detect when a job ends",
         probe: processes::check_waitid_support,
     },
     RequiredCall {
         call: "signalfd",
-        purpose: "see a job end",
+        purpose: "detect when a job ends",
         probe: || SignalFd::with_flags(&SigSet::empty(), SfdFlags::SFD_CLOEXEC).map(drop),
     },
     RequiredCall {
         call: "socketpair(SOCK_SEQPACKET)",
-        purpose: "talk to a job's guard",
+        purpose: "communicate with a job's guard process",
         probe: || {
             let flags = SockFlag::SOCK_CLOEXEC;
             socketpair(AddressFamily::Unix, SockType::SeqPacket, None, flags).map(drop)
@@ -75,7 +75,7 @@ const FOR_A_JOB: [RequiredCall; 5] = [
     },
     RequiredCall {
         call: "a sealed memfd",
-        purpose: "show a job its lease",
+        purpose: "share the state of the lease with a job",
         probe: || {
             let file = memfd_create(
                 c"probe",

@@ -100,7 +100,8 @@ mod tests {
         );
         assert_eq!(
             summary_of(row(State::Expired, 1), None),
-            "WARNING: \"k\" of web-3 (pid 42, deploy) expired and was never released"
+            "WARNING: the lease on \"k\" held by web-3 (pid 42, deploy) expired and was never \
+             released"
         );
     }
 
@@ -117,7 +118,7 @@ mod tests {
         assert_eq!(result.level(), Level::Critical);
         assert_eq!(
             summary(&result),
-            "CRITICAL: \"k\" has not succeeded in the last 1d 2h, last success unknown; \
+            "CRITICAL: \"k\" has not succeeded in the last 1d 2h (last success: unknown); \
              \"k\" has no successful run on record"
         );
         let mut result = CheckResult::default();

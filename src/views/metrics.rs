@@ -95,7 +95,7 @@ fn liveness_metrics(is_up: bool, now: HostTime) -> Vec<Metric> {
     vec![
         (
             "dblock_up",
-            "1 if the store has answered, else 0.",
+            "1 if the store responded, 0 otherwise.",
             vec![(String::new(), u8::from(is_up).to_string())],
         ),
         (
@@ -141,7 +141,7 @@ fn severity_metric(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
 
     (
         "dblock_key_severity",
-        "Severity of this key's trouble: 0 none, 1 info, 2 warning, 3 critical.",
+        "Severity of this key's current problem: 0 none, 1 info, 2 warning, 3 critical.",
         samples,
     )
 }
@@ -165,12 +165,13 @@ fn missed_run_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric
     vec![
         (
             "dblock_missed_due_times_total",
-            "Number of due times without a successful run that were followed by a successful one.",
+            "Number of due times that passed without a successful run, counted once a later run \
+             succeeds.",
             totals,
         ),
         (
             "dblock_last_missed_timestamp_seconds",
-            "The last of these due times.",
+            "Most recent due time counted in dblock_missed_due_times_total.",
             times,
         ),
     ]
@@ -208,12 +209,12 @@ fn total_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         ),
         (
             "dblock_scheduled_keys",
-            "Number of keys with --every.",
+            "Number of keys whose job is scheduled with --every.",
             total(overview.schedules.len()),
         ),
         (
             "dblock_overdue_keys",
-            "Number of keys with --every whose job has missed its time.",
+            "Number of keys whose job is scheduled with --every and is overdue.",
             total(overdue.count()),
         ),
         (
@@ -243,7 +244,7 @@ fn named_key_metrics(named: &[NamedKey<'_>]) -> Vec<Metric> {
         ),
         (
             "dblock_key_overdue",
-            "1 if a job with --every has missed its time, else 0.",
+            "1 if this key's job (scheduled with --every) is overdue, 0 otherwise.",
             samples_per_key(named, |key| {
                 Some(u8::from(key.facts.schedule?.job.is_overdue()))
             }),

@@ -102,7 +102,7 @@ fn render_troubled_jobs(jobs: &Overview, screen: Option<Screen>) -> String {
     }
     if troubles.len() > JOBS_LISTED {
         let more = troubles.len() - JOBS_LISTED;
-        text += &format!("\n{more} more with problems: dblock status\n");
+        text += &format!("\n{more} more not shown; run 'dblock status' to see all problems\n");
     }
     text
 }

@@ -45,7 +45,7 @@ fn diagnosis_after_block(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagno
         facts.format_time(end)
     );
     let due_again = facts.format_time(schedule.job.next_due(end));
-    let step = format!("nothing, if its run at {due_again} is soon enough");
+    let step = format!("nothing, if the job can wait for its next run at {due_again}");
     Some(Diagnosis::new(kind, &headline, &step))
 }
 

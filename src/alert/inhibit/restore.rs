@@ -143,7 +143,7 @@ impl Restore<'_> {
         {
             let due = state.job.next_due(success.at);
             headline += &format!(
-                "; it was due again at {}, and dblock can't tell whether it ran",
+                "; the job was due again at {}, and dblock can't tell whether it ran",
                 facts.format_time(due)
             );
         }
@@ -168,7 +168,7 @@ impl Restore<'_> {
 
         let times = format_missed_times(gap, facts.now);
         let headline = format!(
-            "{}. It is working again, but the store shows no success {times}",
+            "{}. The job is working again, but the store shows no successful run {times}",
             self.describe(facts)
         );
         Some(Diagnosis::new(DiagnosisKind::Missed, &headline, NEXT_STEP))
@@ -177,13 +177,16 @@ impl Restore<'_> {
     fn describe(&self, facts: Facts<'_>) -> String {
         let success = match self.success {
             Some(run) => format!(
-                "the job's success at {} on {}",
+                "the record of the job's successful run at {} on {}",
                 facts.format_time(run.at),
                 run.host
             ),
-            None if facts.schedule.is_none() => "the end of a run".to_owned(),
+            None if facts.schedule.is_none() => "the record of how a run ended".to_owned(),
             None => "a successful run".to_owned(),
         };
-        format!("the store has gone back in time, as after a restore, and has lost {success}")
+        format!(
+            "the store has gone back in time, perhaps because it was restored from a backup, \
+            and has lost {success}"
+        )
     }
 }

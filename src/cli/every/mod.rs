@@ -40,9 +40,16 @@ fn is_numeric(word: &str) -> bool {
 }
 
 fn parse_interval(text: &str) -> Result<Duration, String> {
-    let interval = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
+    let interval = duration(text).map_err(|why| {
+        format!(
+            "{why}; for a cron schedule, use five \
+        crontab fields in quotes"
+        )
+    })?;
     if interval < Duration::from_secs(10) {
-        return Err("must be at least 10s, or five crontab fields in quotes".to_owned());
+        return Err(
+            "must be an interval of at least 10s, or five crontab fields in quotes".to_owned(),
+        );
     }
 
     // Whoever writes 15 probably means minutes.
@@ -69,14 +76,14 @@ mod tests {
             OnCalendar=*-*-* 02:30:00    | 30 02 * * *
             Sat,Sunday *:0/15 UTC        | CRON_TZ=UTC 0-59/15 * * * 6,7
             *-01,07-01 6..8:00           | 00 6-8 01 01,07 *
-            weekly                       | write '0 0 * * 1' or @weekly
+            weekly                       | use '0 0 * * 1' for Monday
             Mon *-*-1..7 02:00           | systemd OnCalendar value
             2027-*-* 02:00:30            | systemd OnCalendar value
-            10~40 2 * * *                | cronie's ~ is a random time, but all hosts must use the same time; write '10 2 * * *' and add --grace 35m
-            H H(0-3) * * *               | write '0 0 * * *' and add --grace 244m
-            TZ=UTC H/15 * * * *          | write '0-59/15 * * * *' and add --grace 19m
+            10~40 2 * * *                | cronie's ~ picks a random time, but all hosts must use the same time; use '10 2 * * *' and add --grace 35m
+            H H(0-3) * * *               | use '0 0 * * *' and add --grace 244m
+            TZ=UTC H/15 * * * *          | use '0-59/15 * * * *' and add --grace 19m
             0 2 * * H                    | a random day
-            0 0 2 * * ?                  | write '0 2 * * *'
+            0 0 2 * * ?                  | use '0 2 * * *'
             0 2 * *                      | five time fields
             soon                         | not a duration";
         for line in table.lines() {

@@ -33,8 +33,8 @@ fn advice_on_random_times(fields: &str) -> String {
     };
     match replace_random_with_earliest(fields) {
         Ok((earliest, spread)) => format!(
-            "{form} is a random time, but all hosts must use the same time; write '{earliest}' and add \
-             --grace {}m",
+            "{form} picks a random time, but all hosts must use the same time; use '{earliest}' \
+             and add --grace {}m",
             spread.as_secs() / 60 + 5
         ),
         Err(why) => why,
@@ -46,8 +46,8 @@ fn advice_on_extra_fields(fields: &[&str]) -> String {
     let without_seconds = fields[1..6].join(" ").replace('?', "*");
     let without_year = fields[..5].join(" ").replace('?', "*");
     format!(
-        "a crontab entry has five time fields. If your first field is seconds, as in Quartz and \
-         Spring, write '{without_seconds}'; if the last is the year, as in AWS, write \
-         '{without_year}'; check the weekday too, because 0 means Sunday here"
+        "a crontab entry has only five time fields. If your first field is the seconds, as in \
+         Quartz and Spring, use '{without_seconds}'. If your last field is the year, as in AWS, \
+         use '{without_year}'. Check the weekday too: in a crontab, 0 means Sunday"
     )
 }

@@ -54,8 +54,8 @@ fn earliest_field_and_spread(
         }
 
         let unit = unit.ok_or("a random day would differ between hosts; choose a fixed day")?;
-        let (earliest, width) =
-            earliest_value_and_spread(part, unit.highest).ok_or("not a random range")?;
+        let (earliest, width) = earliest_value_and_spread(part, unit.highest)
+            .ok_or("invalid range for a random time; use a form such as 10~40 or H(10-40)")?;
         parts.push(earliest);
         spread = spread.max(unit.duration * width);
     }

@@ -5,12 +5,12 @@ use std::str::SplitWhitespace;
 
 use crate::cli::since::WEEKDAYS;
 
-const WEEKLY_DIFFERS: &str =
-    "systemd's week begins on Monday and cron's on Sunday; write '0 0 * * 1' or @weekly";
+const WEEKLY_DIFFERS: &str = "the week begins on Monday in systemd, but on Sunday in cron; use '0 \
+    0 * * 1' for Monday, or @weekly for Sunday";
 
-const HAS_NO_FIELDS: &str = "dblock can't convert this systemd OnCalendar value, because it has \
-    seconds, a year, a last day, or both a weekday and a day; use crontab fields, such as '0 2 * \
-    * MON#1' or '0 2 L * *'";
+const HAS_NO_FIELDS: &str = "dblock can't convert this systemd OnCalendar value, because it \
+    specifies seconds, a year, a day counted from the end of the month, or both a weekday and a \
+    day of the month; use crontab fields instead, such as '0 2 * * MON#1' or '0 2 L * *'";
 
 /// Translates `[WEEKDAYS] [DATE] [TIME] [ZONE]`, or a shorthand such as `daily`. The error says
 /// what to write instead. Returns `None` if the text is no calendar event.

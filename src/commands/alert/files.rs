@@ -54,8 +54,9 @@ impl OutageMark {
     pub(super) fn set(&self, since: HostTime, console: Console) {
         if !self.0.write(&since.unix_millis().to_string()) {
             console.warn(
-                &"warning: every run will report this outage again; to prevent that, set \
-                    XDG_STATE_HOME to a writable directory",
+                &"warning: cannot record that this outage was reported, so every run of 'dblock \
+                    alert' will report it again; to prevent that, set XDG_STATE_HOME to a \
+                    writable directory",
             );
         }
     }

@@ -399,7 +399,7 @@ impl Effects for Host {
 
     fn warn_of_repeated_alerts(&mut self, error: &Error) {
         self.session.console.warn(&format_args!(
-            "warning: the message was delivered, but may be repeated: {error:#}"
+            "warning: the message was delivered, but may be sent again: {error:#}"
         ));
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
 
     // The block is already in place, so an error in building the message must not fail the command.
     let hint = unknown_key_hint(&mut session, key).unwrap_or_default();
-    let unblock = format!("'{}'", command_for_key("unblock", key));
+    let unblock = format!("you run '{}'", command_for_key("unblock", key));
     let until = args.length.map_or(unblock, output::format_time_from_now);
     let others = describe_holders_and_waiters(&mut session, key);
     console.notice(&format_args!(
@@ -52,7 +52,8 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     // take that for the end of the job.
     if let Ok(Some(meant)) = running_job_key_for_short_name(&mut session, key) {
         let text = format!(
-            "\"{meant}\" is running, and is not blocked; if you meant that job, use its whole key"
+            "\"{meant}\" is running and has not been blocked; if you meant that job, use its full \
+             key"
         );
         // Without a history, an idle job without a schedule looks just as unknown.
         if has_history(&mut session, key) {
@@ -140,12 +141,12 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     let claimant = config::claimant(&[], args.reason.clone());
     for (done, key) in blocked.iter().enumerate() {
         block_key(&mut session, key, args.length, &claimant)
-            .with_context(|| format!("only {done} of {} keys are blocked", blocked.len()))?;
+            .with_context(|| format!("only {done} of {} keys could be blocked", blocked.len()))?;
     }
 
     let until = match args.length {
         Some(duration) => output::format_time_from_now(duration),
-        None => "they are unblocked".to_owned(),
+        None => "further notice".to_owned(),
     };
     let mut running = Vec::new();
     // A job may have started while the blocks were being placed.
@@ -157,7 +158,11 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     running.dedup();
 
     print_keys_in_state(console, &format!("blocked until {until}"), &blocked);
-    print_keys_in_state(console, "already blocked for longer, so left alone", &kept);
+    print_keys_in_state(
+        console,
+        "already blocked for longer (left unchanged)",
+        &kept,
+    );
     print_keys_in_state(
         console,
         "still held (a block doesn't stop running jobs)",
@@ -200,7 +205,7 @@ fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
 
     for (done, key) in blocked.iter().enumerate() {
         unblock_key(&mut session, key)
-            .with_context(|| format!("only {done} of {} keys are unblocked", blocked.len()))?;
+            .with_context(|| format!("only {done} of {} keys could be unblocked", blocked.len()))?;
     }
     print_keys_in_state(console, "no longer blocked", &blocked);
     Ok(Exit::SUCCESS)
@@ -258,9 +263,9 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
         return Ok(String::new());
     }
 
-    let mut text = "; however, this key is unknown".to_owned();
+    let mut text = "; however, no job is known to use this key".to_owned();
     if key.as_str().contains(['*', '?']) {
-        text += ", and a pattern needs --match";
+        text += " (a pattern needs --match)";
     }
     if let Some(other) = find_similar_key(session, key)? {
         text += &format!("; did you mean {other}?");
@@ -280,13 +285,19 @@ fn describe_holders_and_waiters(session: &mut Session, key: &Key) -> String {
     let mut text = match &holders[..] {
         [] => String::new(),
         [row] if row.kind == Kind::Run => {
-            format!("; {} keeps it until its job ends", row.claimant.host)
+            format!("; {} keeps the lock until its job ends", row.claimant.host)
         }
-        [row] => format!("; {} keeps it until it is released", row.claimant.host),
-        _ => format!("; {} holders keep it until they finish", holders.len()),
+        [row] => format!(
+            "; {} keeps the lock until its lease is released or expires",
+            row.claimant.host
+        ),
+        _ => format!(
+            "; its {} current holders keep the lock until they finish",
+            holders.len()
+        ),
     };
     if !waiters.is_empty() {
-        text += &format!("; {} waiting", waiters.len());
+        text += &format!("; processes waiting for the lock: {}", waiters.len());
     }
     text
 }

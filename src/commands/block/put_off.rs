@@ -45,8 +45,8 @@ pub(super) fn report_delayed_runs(
         [] => return,
         [(due, state)] if only_key.is_some() => format!(
             "the run due at {} is only postponed: a waiting host will start it when the block \
-             ends; to skip that run, block with --for {}, or run '{} --reason TEXT' once it is \
-             due",
+             ends. To skip that run, either extend the block with --for {}, or run '{} --reason \
+             TEXT' once the job is due",
             format_time_with_zone(*due, state.job.now),
             format_duration_option(block_duration_to_drop_run(*due, state)),
             command_for_key("resolve", state.job.key())
@@ -58,7 +58,7 @@ pub(super) fn report_delayed_runs(
                 .collect();
             format!(
                 "these runs are only postponed, and waiting hosts will start them when the block \
-                 ends: {}; to skip one of them, run '{}' once it is due",
+                 ends: {}. To skip one of these runs, wait until it is due and then run '{}'",
                 list_first_names(&names),
                 Suggester::current().command("resolve KEY --reason TEXT")
             )
@@ -69,7 +69,7 @@ pub(super) fn report_delayed_runs(
 
 fn name_of_run(due: StoreTime, state: &ScheduleState) -> String {
     let time = format_time_with_zone(due, state.job.now);
-    format!("{} of {time}", state.job.key())
+    format!("{} (due {time})", state.job.key())
 }
 
 /// Returns a round value for `--for` that drops the run for `due`: the block ends after the hosts

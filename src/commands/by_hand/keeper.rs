@@ -59,14 +59,15 @@ struct Handover {
 pub(super) fn find_watched_process(pid: i32) -> Result<WatchedProcess, ConfigError> {
     let why = match WatchedProcess::find(Pid::from_raw(pid)) {
         Ok(own) if own.pid() == getpid() => {
-            "that is dblock itself, which exits at once; pass the pid of the script that needs the lock"
+            "that process is dblock itself, which exits immediately; pass the pid of the script \
+             that needs the lock"
         }
         Ok(process) => return Ok(process),
         Err(Errno::EPERM) => {
-            "this user may not signal that process, so dblock could not stop it if the lease \
-             were lost; run dblock as the process's owner"
+            "this user is not allowed to signal that process, so dblock could not stop it if the \
+             lease were lost; run dblock as the user who owns the process"
         }
-        Err(_) => "there is no such process; in a script, use $$",
+        Err(_) => "there is no such process; in a shell script, use $$ for the script's own pid",
     };
     Err(ConfigError::Usage(format!("--while-pid {pid}: {why}")))
 }
@@ -133,7 +134,7 @@ impl Keeper {
                 process.await_end();
                 signals::send(getpid(), SIGALRM).ok();
             })
-            .context("cannot watch the process")?;
+            .context("cannot watch the process specified by --while-pid")?;
         Ok(())
     }
 
@@ -142,7 +143,7 @@ impl Keeper {
         if !self.process.has_ended() {
             return None;
         }
-        Some(format!("process {} has ended", self.process.pid()))
+        Some(format!("process {} has exited", self.process.pid()))
     }
 
     /// Hands the lease to the keeper, and waits up to `limit` for confirmation. `started` is when
@@ -164,9 +165,10 @@ impl Keeper {
         match receive::<Result<(), String>>(&self.channel, limit) {
             Ok(Some(answer)) => answer.map_err(Error::msg),
             Ok(None) => Err(anyhow!("the renewal process died")),
-            Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                Err(anyhow!("this host is too slow for this TTL"))
-            }
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Err(anyhow!(
+                "the renewal process did not respond in time; this host is too slow \
+                    for such a short TTL"
+            )),
             Err(error) => Err(error.into()),
         }
     }

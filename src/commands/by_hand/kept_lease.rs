@@ -171,14 +171,16 @@ impl<'a> KeptLease<'a> {
         self.has_reported_loss = true;
 
         let grant = self.renewer.grant();
-        let reason = format!("\"{}\" is lost ({loss})", grant.key);
         let outcome = ending_after(loss).as_str();
         if let Some(command) = self.plan.on_lost {
             let ran = to_millis(clock::now() - self.granted_at);
             let variables = [
                 ("DBLOCK_KEY", grant.key.to_string()),
                 ("DBLOCK_OUTCOME", outcome.to_owned()),
-                ("DBLOCK_REASON", reason.clone()),
+                (
+                    "DBLOCK_REASON",
+                    format!("\"{}\" is lost ({loss})", grant.key),
+                ),
                 ("DBLOCK_SLOT", grant.slot.to_string()),
                 ("DBLOCK_OWNER", grant.owner.to_string()),
                 ("DBLOCK_TOKEN", grant.token.to_string()),
@@ -194,14 +196,14 @@ impl<'a> KeptLease<'a> {
             }
         }
 
-        self.terminate_process(&reason);
+        self.terminate_process(&format!("lost the lock on \"{}\" ({loss})", grant.key));
     }
 
     fn terminate_process(&self, reason: &str) {
         let console = self.plan.console;
         let process = self.plan.process;
         let pid = process.pid();
-        console.warn(&format_args!("{reason}, sending SIGTERM to process {pid}"));
+        console.warn(&format_args!("{reason}; sending SIGTERM to process {pid}"));
 
         // Send SIGCONT too, because a stopped process would not handle SIGTERM.
         let sent = process
@@ -235,7 +237,8 @@ impl<'a> KeptLease<'a> {
             let key = &self.renewer.grant().key;
             let left = format_duration(self.lease.expires_at() - now);
             self.plan.console.warn(&format_args!(
-                "warning: \"{key}\" could not be released and expires in {left}: {why}"
+                "warning: the lock on \"{key}\" could not be released and will expire in {left}: \
+                 {why}"
             ));
         }
     }

@@ -88,7 +88,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         keeper.kill();
     }
     let fate = lease.try_release(&mut events, settings.connect_timeout);
-    console.warn(&format_args!("{why}; \"{key}\" {fate}"));
+    console.warn(&format_args!("{why}; the lock on \"{key}\" {fate}"));
     events.close_store();
     Ok(status.into())
 }
@@ -115,7 +115,7 @@ impl NewLease {
     ) -> Result<(), (Status, String)> {
         // The script must have time to use the id.
         if self.time_left() <= self.ttl / 2 {
-            let why = "the database took too long to answer for this TTL";
+            let why = "the database took so long to respond that too little of the TTL was left";
             return Err((Status::Unavailable, why.to_owned()));
         }
 
@@ -144,7 +144,7 @@ impl NewLease {
 
         let left = format_duration(self.time_left());
         format!(
-            "could not be released and expires in {left}, owner {}",
+            "could not be released and will expire in {left} (owner id {})",
             grant.owner
         )
     }
@@ -178,7 +178,7 @@ pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Erro
     // A row that another version wrote may have any TTL.
     let ttl = match args.ttl {
         Some(ttl) => ttl,
-        None => Ttl::new(held.ttl).context("cannot keep the lease's current TTL")?,
+        None => Ttl::new(held.ttl).context("cannot renew the lease with its current TTL")?,
     };
 
     let why = match session.ask(|store| store.renew(&held.grant, ttl, Revive::Refused))? {
@@ -244,7 +244,8 @@ fn why_not_held(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
         output::explain_busy(key, &rows)
     };
     format!(
-        "not held by that owner, whose lease has expired or was released, or is on another key: {state}"
+        "that owner does not hold the lock: the lease has expired, has been released, or belongs \
+         to a different key; {state}"
     )
 }
 

@@ -115,7 +115,7 @@ fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
 fn become_user(user: &User) -> Result<(), ConfigError> {
     account::become_user(user).map_err(|error| {
         ConfigError::Config(format!(
-            "cannot act as that user ({error}); run this as root"
+            "cannot switch to the job's user ({error}); run this command as root"
         ))
     })
 }

@@ -98,11 +98,12 @@ fn declared_job(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
 pub(super) fn describe_doubt(key_doubt: &KeyDoubt, key: &Key) -> String {
     match key_doubt {
         KeyDoubt::Twin(twin) => format!(
-            "the store already has \"{twin}\" with the same name and times; if that is the same \
-             job on another host, it runs twice"
+            "the store already has a job with the same name and schedule under the key \
+             \"{twin}\"; if that is another host's copy of this job, the job runs twice"
         ),
         KeyDoubt::Taken => format!(
-            "another crontab has declared \"{key}\" too; if these are two jobs, only one of them runs"
+            "another crontab has also declared the key \"{key}\"; if the two entries are \
+             different jobs, only one of them will run"
         ),
     }
 }
@@ -115,9 +116,9 @@ pub(super) fn remedy_for_doubt(
 ) -> String {
     let key = replacement_key(key_doubt, &job.key, crontab);
     let how = if job.is_converted && !job.is_named {
-        format!("put '# dblock: --key {key}' above the line and convert again")
+        format!("put '# dblock: --key {key}' above the entry and convert the crontab again")
     } else {
-        format!("give it --key {key}")
+        format!("change the entry to use --key {key}")
     };
 
     match key_doubt {
@@ -126,10 +127,11 @@ pub(super) fn remedy_for_doubt(
         KeyDoubt::Twin(_) => {
             let retire = command_for_key("retire", &job.key);
             format!(
-                "in that case, make the commands identical on every host, {how}; then run: {retire}"
+                "in that case, first make the commands identical on every host. Next, {how}. \
+                 Finally, run: {retire}"
             )
         }
-        KeyDoubt::Taken => format!("in that case {how}, on each host"),
+        KeyDoubt::Taken => format!("in that case, on each host, {how}"),
     }
 }
 
@@ -164,11 +166,13 @@ fn describe_removed_job(job: &StoredJob) -> String {
     let retire = command_for_key("retire", &key);
     if job.is_only_here {
         format!(
-            "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone, run: {retire}"
+            "\"{key}\" is no longer in this crontab; check whether any other host still has the \
+             job, and if none does, run: {retire}"
         )
     } else {
         format!(
-            "\"{key}\" is not in this crontab, but other hosts may run it; once none does, run: {retire}"
+            "\"{key}\" is not in this crontab, but other hosts may run it; once no other host \
+             uses that key, run: {retire}"
         )
     }
 }
@@ -181,7 +185,8 @@ pub(super) fn add_abandoned_key_remarks(remarks: &mut Vec<String>, keys: &[Key])
         let retire = command_for_key("retire", key);
         if !remarks.iter().any(|remark| remark.ends_with(&retire)) {
             remarks.push(format!(
-                "this crontab no longer runs \"{key}\"; once no other host does either, run: {retire}"
+                "this crontab no longer runs \"{key}\"; once no other host uses that key, run: \
+                 {retire}"
             ));
         }
     }

@@ -12,8 +12,9 @@ use crate::output::{self, Console, format_duration_option};
 /// How far the text about a job is indented.
 const INDENT: usize = 2;
 
-const INTERRUPTIONS: &str = "an interrupted job is restarted once for each due time, for example if \
-    its host dies. To prevent that, at the cost of failover, put '# dblock: --at-most-once' above it";
+const INTERRUPTIONS: &str = "if a job is interrupted, for example because its host dies, dblock \
+    restarts it, but only once per due time. To prevent the restart, at the cost of failover, put \
+    '# dblock: --at-most-once' above the job";
 
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {
@@ -105,11 +106,11 @@ impl Dialogue {
             Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
             Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
             Placement::Unchanged if proposal.line_instead.is_some() => (
-                "Leave it on every host, or use that line for one host?",
+                "Leave it unchanged, or run it on one host as shown above?",
                 [leave, one],
             ),
             Placement::Unchanged => (
-                "Leave it running on every host, or run it on one?",
+                "Leave it running on every host, or run it on one host?",
                 [leave, one],
             ),
         };
@@ -128,12 +129,12 @@ impl Dialogue {
         let mut reminders = Vec::new();
         if proposal.can_be_marked {
             reminders.push(
-                "a job that you leave as it is gets the comment '# dblock: skip'; \
-                 remove the comment if you switch to this line later",
+                "if you leave the job unchanged, dblock marks it with the comment '# dblock: \
+                 skip'; remove that comment if you later switch to the suggested line",
             );
         }
         if line.contains("***") {
-            reminders.push("write the password in place of ***");
+            reminders.push("replace *** with the real password");
         }
 
         if self.is_on_screen() {
@@ -144,7 +145,7 @@ impl Dialogue {
         } else {
             let number = proposal.line;
             self.console
-                .notice(&format_args!("line {number}: instead: {line}"));
+                .notice(&format_args!("line {number}: use this instead: {line}"));
             for reminder in reminders {
                 self.console
                     .notice(&format_args!("line {number}: {reminder}"));
@@ -158,8 +159,8 @@ impl Dialogue {
         let heading = format!("line {} becomes: {text}", change.line);
 
         if change.follows_comment {
-            let remark = "the comment above it overrides the line; to change an option set in \
-                          the comment, edit the comment";
+            let remark = "the '# dblock:' comment above this line overrides the line's options; \
+                to change an option that is set in the comment, edit the comment";
             self.show(&heading, &[remark.to_owned()]);
         } else {
             self.show(&heading, &[]);
@@ -177,8 +178,8 @@ impl Dialogue {
             self.say("put '# dblock: skip' above such a job");
         }
         self.say(
-            "jobs that pass files to each other need the same host: choose it with the line \
-             DBLOCK_PREFER=HOST",
+            "jobs that pass files to each other must run on the same host; to choose that host, \
+             add the line DBLOCK_PREFER=HOST",
         );
     }
 
@@ -186,8 +187,8 @@ impl Dialogue {
     pub(super) fn wants_preferred_host(self, host: &str) -> Result<bool, Error> {
         self.blank_line();
         self.say(
-            "all jobs can stay on one host as long as it is up, as they did under cron. This adds \
-             a DBLOCK_PREFER line, which the other hosts need too",
+            "dblock can keep all jobs on one host for as long as that host is up. To do so, it \
+             adds a DBLOCK_PREFER line, which you also need on the other hosts",
         );
         self.say(
             "but if a job fails only on that host, say after a bad deployment, it keeps failing \
@@ -225,11 +226,12 @@ impl Dialogue {
     /// Returns whether the crontab shall get a line for `dblock alert`.
     pub(super) fn wants_alerts(self, can_send_mail: bool) -> Result<bool, Error> {
         self.blank_line();
-        self.say("with a line for 'dblock alert', cron mails you when a job fails or is missed");
+        self.say("if you add a 'dblock alert' line, cron mails you when a job fails or is missed");
         if !can_send_mail {
             self.say(
-                "but this host has no sendmail, so its cron cannot send mail yet; install one, or give \
-                 the line a --command that sends the messages: see 'man dblock-alert'",
+                "but cron cannot send mail yet, because this host has no sendmail. Install a mail \
+                 server, or add --command to that line to send the alerts another way; see 'man \
+                 dblock-alert'",
             );
         }
         self.choose("Add that line?", [("yes", true), ("no", false)])
@@ -239,12 +241,12 @@ impl Dialogue {
     pub(super) fn explain_missing_alert(self, why: &str) {
         self.blank_line();
         self.say(&format!(
-            "{why}, so cron mails nothing, and a line for 'dblock alert' would reach nobody"
+            "{why}, so cron sends no mail, and the messages from 'dblock alert' would reach nobody"
         ));
         self.say(
-            "to be alerted when a job fails or is missed, add the line '*/5 * * * * dblock alert' \
-             with MAILTO=ADDRESS above it, or with a --command that sends the messages: \
-             see 'man dblock-alert'",
+            "to be alerted when a job fails or is missed, add the line '*/5 * * * * dblock \
+             alert'. Either put MAILTO=ADDRESS above that line, or use --command to send the \
+             alerts another way; see 'man dblock-alert'",
         );
     }
 
@@ -279,8 +281,8 @@ impl Dialogue {
         }
 
         self.say(
-            "cron never repeats a job that has failed. dblock can let the next host try it again, \
-             which is safe only for jobs that can be run twice",
+            "cron never retries a job that has failed. dblock can retry it on the next host, but \
+             that is safe only for jobs that can be run twice",
         );
         self.say(INTERRUPTIONS);
         self.choose(
@@ -308,7 +310,8 @@ impl Dialogue {
         let mut choices = [("yes", true), ("no", false)];
         if unlocks_a_job {
             self.say(
-                "a '# dblock: skip' removes the lock from a job, which then runs on every host",
+                "the new crontab removes the lock from at least one job, because that job has a \
+                 '# dblock: skip' comment. The job will then run on every host",
             );
             choices.reverse();
         }
@@ -350,7 +353,7 @@ impl Dialogue {
     ) -> Result<T, Error> {
         let [(first, _), (second, _)] = choices;
         let prompt = format!("{question} [{first}/{second}] ");
-        let help = format!("  dblock cannot tell. Type {first} or {second}: ");
+        let help = format!("  There is no default. Type {first} or {second}: ");
         Self::read_choice(&prompt, &help, &choices, None)
     }
 
@@ -392,7 +395,7 @@ impl Dialogue {
 }
 
 fn not_confirmed_error() -> Error {
-    ConfigError::Usage("not confirmed".to_owned()).into()
+    ConfigError::Usage("you did not confirm the change".to_owned()).into()
 }
 
 /// Returns a clause as a sentence.
@@ -406,10 +409,8 @@ fn to_sentence(clause: &str) -> String {
         sentence.push('.');
     }
 
-    // These names are always written in lower case.
-    let begins_with_name = ["dblock", "whenever"]
-        .iter()
-        .any(|name| clause.starts_with(name));
+    // The program's name is always written in lower case.
+    let begins_with_name = clause.starts_with("dblock");
     if !begins_with_name && let Some(first_letter) = sentence.get_mut(..1) {
         first_letter.make_ascii_uppercase();
     }

@@ -103,7 +103,8 @@ fn copy_stdin_to_stdout() {
 pub(super) fn open_input(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
     let Some(path) = file else {
         if io::stdin().is_terminal() {
-            let why = "name a file; to change your own crontab, add --install";
+            let why = "no crontab file was given; specify one, or add --install to change your \
+                own crontab";
             return Err(ConfigError::Usage(why.to_owned()));
         }
         return Ok(Box::new(io::stdin()));
@@ -183,7 +184,8 @@ fn convert_or_undo(
     } else if !args.undo {
         warn_of_missing_store(console, args, input, new_table.as_ref().ok(), &machine);
         console.notice(
-            &"each job with a key runs on one host; '# dblock: skip' above a job lets it run on every host",
+            &"each converted job now runs on only one host; put '# dblock: skip' above a job to \
+                run it on every host instead",
         );
     }
     Ok(new_crontab)
@@ -207,7 +209,7 @@ fn warn_of_missing_store(
             config::writable_file_for_cron()
         };
         console.warn(&format_args!(
-            "warning: put the url into {file}, because cron does not pass DBLOCK_URL on; \
+            "warning: cron does not pass DBLOCK_URL to its jobs, so set the url in {file}; \
              {NOT_ONLY_CRON}"
         ));
     } else if let Some(table) = converted

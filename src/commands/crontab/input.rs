@@ -33,7 +33,7 @@ impl<'a> Input<'a> {
             .read_to_end(bytes)
             .context("cannot read the crontab")?;
         if size as u64 > SIZE_MAX {
-            let why = format!("a crontab is limited to {SIZE_MAX} bytes");
+            let why = format!("the input is too large: a crontab is limited to {SIZE_MAX} bytes");
             return Err(ConfigError::Config(why).into());
         }
 
@@ -54,7 +54,7 @@ impl<'a> Input<'a> {
             return Ok(text.into());
         }
         let bytes: Result<_, _> = text.chars().map(u8::try_from).collect();
-        bytes.context("save the crontab as UTF-8")
+        bytes.context("the crontab has to be saved as UTF-8 before it can be converted")
     }
 
     pub(super) fn parse_table(
@@ -136,5 +136,8 @@ impl<'a> Input<'a> {
 
 /// Returns the advice for a standard input without jobs. `crontab -l` does not list those of the system.
 pub(super) fn advice_to_pass_crontab_file(option: &str) -> String {
-    format!("if the jobs are in a file, name it: dblock crontab {option} /etc/cron.d/FILE")
+    format!(
+        "if the jobs are in a file, pass it as an argument: dblock crontab {option} \
+        /etc/cron.d/FILE"
+    )
 }

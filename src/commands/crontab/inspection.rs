@@ -38,7 +38,7 @@ const RUNS_TO_READ: u32 = 1000;
 /// The end of each message that says that cron does not pass variables on. dblock cannot tell which
 /// program will run a crontab.
 pub(super) const NOT_ONLY_CRON: &str = concat!(
-    "this does not apply to supercronic: see ",
+    "if you use supercronic instead of cron, see ",
     guide!("deploying")
 );
 
@@ -155,8 +155,8 @@ impl Stores<'_> {
             inspection.add_conversions(findings.conversions);
             if !findings.old_hosts.is_empty() {
                 inspection.remarks.insert(format!(
-                    "version 0.2.0 or older uses this store, on {}; that version shows a declared job \
-                     as failed until it has run",
+                    "this store is used by dblock version 0.2.0 or older on {}; those versions \
+                     show a declared job as failed until it has run",
                     findings.old_hosts.join(", ")
                 ));
             }
@@ -165,8 +165,8 @@ impl Stores<'_> {
         for job in jobs.iter().filter(|job| job.launch.is_none()) {
             let key = &job.key;
             inspection.remarks.insert(format!(
-                "\"{key}\" is not declared, because dblock can't tell which store it uses until \
-                 the entry runs"
+                "\"{key}\" is not declared, because dblock can't tell which store the job uses \
+                 until the job runs"
             ));
         }
         Ok(inspection)
@@ -183,7 +183,12 @@ impl Stores<'_> {
             examine_store(session, launch, keys, &self.declarer)
                 .map_err(|error| with_advice_for_cron(error, account, file))
         })
-        .with_context(|| format!("cron could not run the jobs of {}", account.name))
+        .with_context(|| {
+            format!(
+                "cron would not be able to run the jobs of user {}",
+                account.name
+            )
+        })
     }
 
     /// Reads the jobs and the answers in the store that the crontab has used before, or would use.
@@ -250,22 +255,25 @@ impl Stores<'_> {
     fn account(&self, launch: &Launch<'_>) -> Result<Account, ConfigError> {
         self.machine.account(launch.user).ok_or_else(|| {
             let name = launch.user.unwrap_or_default();
-            ConfigError::Config(format!("this host has no user {name}"))
+            ConfigError::Config(format!("user {name} does not exist on this host"))
         })
     }
 }
 
 fn describe_findings(findings: &Findings, account: &Account) -> String {
-    let mut text = format!("cron can use {}, as {}", findings.store, account.name);
+    let mut text = format!(
+        "cron jobs can use {} when they run as user {}",
+        findings.store, account.name
+    );
     if findings.is_lock_file {
-        text += "; but a lock file only protects jobs on this host";
+        text += "; note that a lock file only protects jobs on this host";
     }
     if let Some(user) = &account.user
         && user.dir != account.home
     {
         let tried = account.home.display();
         let real = user.dir.display();
-        text += &format!("; this check used your HOME, {tried}, but cron sets it to {real}");
+        text += &format!("; this check used your HOME ({tried}), but cron sets HOME to {real}");
     }
     text
 }
@@ -392,20 +400,21 @@ fn can_store_output(store: &mut dyn Store, key: &Key) -> bool {
 /// the jobs as `account` whoever can read the settings. `file` is the configuration file to advise.
 fn with_advice_for_cron(error: Error, account: &Account, file: &str) -> Error {
     let text = format!("{error:#}");
-    let no_variables = format!("cron does not pass your variables on; {NOT_ONLY_CRON}");
+    let no_variables = "cron does not pass your environment variables to jobs";
 
     let advised = match phrases::shell_advice(&text) {
         Some((problem, ShellAdvice::SetPassword)) => format!(
-            "{problem}put the password into a file that only this user can read, and add the line \
-             password-file = \"PATH\" at the top of the configuration file, such as {file}; \
-             {no_variables}"
+            "{problem}put the password in a file that only user {} can read, and add the line \
+             password-file = \"PATH\" at the top of {file}, because {no_variables}; {NOT_ONLY_CRON}",
+            account.name
         ),
         Some((problem, ShellAdvice::SwitchUser)) => {
-            format!("{problem}give {} access to it", account.name)
+            format!("{problem}grant access to user {}", account.name)
         }
-        None if error.is::<NoStore>() => {
-            format!("{text}; put url = \"mysql://USER@HOST/DATABASE\" into {file}; {no_variables}")
-        }
+        None if error.is::<NoStore>() => format!(
+            "{text}; {no_variables}, so put url = \"mysql://USER@HOST/DATABASE\" into {file}; \
+             {NOT_ONLY_CRON}"
+        ),
         None => return error,
     };
     ConfigError::Config(advised).into()
@@ -422,11 +431,11 @@ fn check_dblock_found_by_cron(program: &str) -> Result<(), ConfigError> {
 
     let why = match version {
         Some(version) if is_recent_enough(version) => return Ok(()),
-        Some(version) => format!("the {program} that it finds is version {version}"),
-        None => format!("it cannot start {program}"),
+        Some(version) => format!("cron would run {program} version {version}, which is too old"),
+        None => format!("cron cannot start {program}"),
     };
     Err(ConfigError::Config(format!(
-        "{why}; install this version as /usr/bin/dblock"
+        "{why}; copy the dblock binary that you are running now to /usr/bin/dblock"
     )))
 }
 

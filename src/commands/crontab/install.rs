@@ -173,7 +173,7 @@ fn install_crontab(
     if !args.undo {
         let count = installer
             .declare(&plan)
-            .context("its jobs are not declared; run this command again")?;
+            .context("the jobs could not be declared in the store; run this command again")?;
         installer.dialogue.say(&format!("jobs declared: {count}"));
     }
     for remark in &plan.remarks {
@@ -191,14 +191,15 @@ fn back_up_and_replace(
 ) -> Result<String, ConfigError> {
     // The questions may have taken a long time.
     if target.read()? != old {
-        let why = "somebody else has edited it in the meantime; run this command again";
+        let why = "dblock did not replace it, because someone else edited it in the meantime; run \
+            this command again";
         return Err(ConfigError::Config(why.to_owned()));
     }
 
     let backup = back_up(name, old)?;
     target.replace(new)?;
     Ok(format!(
-        "{}; its backup is {}",
+        "{}; the previous version is saved in {}",
         target.success_message(),
         backup.display()
     ))

@@ -148,8 +148,8 @@ impl Installer<'_> {
     ) -> Result<InstallPlan, Error> {
         self.dialogue.blank_line();
         self.dialogue.say(&format!(
-            "dblock reuses the answers given on {} about which of these jobs run on one host; to \
-             answer again, leave out --yes",
+            "dblock is reusing the answers given on {} about which jobs run on only one host; to \
+             answer the questions again, leave out --yes",
             earlier.host
         ));
 
@@ -297,8 +297,9 @@ impl Installer<'_> {
         for line in &draft.annotated_skips {
             self.dialogue.blank_line();
             self.dialogue.say(&format!(
-                "the skip on line {line} gets a comment naming its entry, so that it won't apply \
-                 to the next job if you remove that entry"
+                "if you removed the entry below the '# dblock: skip' on line {line}, the skip \
+                 would apply to the next job; to prevent that, dblock will add a comment that \
+                 ties the skip to its entry"
             ));
         }
 
@@ -348,11 +349,11 @@ impl Installer<'_> {
 
         match &left_by_adoption[..] {
             [] => {}
-            [line] => self
-                .dialogue
-                .say(&format!("line {line} keeps running on every host")),
+            [line] => self.dialogue.say(&format!(
+                "the job on line {line} keeps running on every host"
+            )),
             lines => self.dialogue.say(&format!(
-                "lines {} keep running on every host",
+                "the jobs on lines {} keep running on every host",
                 list_first_names(lines)
             )),
         }
@@ -579,13 +580,13 @@ impl Installer<'_> {
             clauses.push(declare::remedy_for_doubt(key_doubt, job, self.name));
         } else if is_clash {
             clauses.push(format!(
-                "if you treat it as a different job, it gets the key {other_key}; if it is really \
-                 the same job, it then runs twice"
+                "answering 'another' gives this job the key {other_key}, so both entries will \
+                 run; if they are really the same job, answer 'same', or it will run twice"
             ));
         } else {
             clauses.push(
-                "if they are the same job, this line will use that key, and the commands \
-                    must match"
+                "if they are the same job, this line will use the existing key, and the two \
+                 commands must match"
                     .into(),
             );
             clauses.push(
@@ -664,8 +665,8 @@ impl Installer<'_> {
 
         let mut remarks = Vec::new();
         if edit.text != self.input.text {
-            let remark = "the store still expects these jobs; for each key that no host uses any \
-                          more, run 'dblock retire KEY'";
+            let remark = "the store still expects these jobs to run; run 'dblock retire KEY' for \
+                each key that is no longer used on any host";
             remarks.push(remark.to_owned());
         }
         Ok(InstallPlan {

@@ -282,7 +282,7 @@ impl CronHost for Machine {
         match fs::canonicalize(&path) {
             Ok(real) if can_read(&user, &real) => None,
             Ok(_) => Some(format!(
-                "{name} cannot read the password file {shown}; change its owner"
+                "user {name} cannot read the password file {shown}; change the file's owner"
             )),
             Err(error) => Some(format!("cannot find the password file {shown}: {error}")),
         }

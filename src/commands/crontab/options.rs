@@ -12,7 +12,7 @@ use crate::output;
 
 /// Returns the path of this program.
 pub(super) fn program_path() -> Result<String, Error> {
-    let path = env::current_exe().context("cannot find the path of dblock")?;
+    let path = env::current_exe().context("cannot determine the path of the dblock executable")?;
     Ok(path.to_string_lossy().into_owned())
 }
 
@@ -24,7 +24,7 @@ pub(super) fn convert_options<'a>(
     if let Some(url) = &args.store.url
         && masking::has_password(&url.to_string_lossy())
     {
-        let why = "every user can see a password that is given in --url; use password-file instead";
+        let why = "a password in --url is visible to every user; use password-file instead";
         return Err(ConfigError::Usage(why.to_owned()));
     }
 

@@ -21,15 +21,18 @@ pub(super) fn ask_about_all_at_once(
     };
 
     dialogue.blank_line();
-    dialogue.say("nothing in these lines ties them to their host");
+    dialogue.say("nothing in these lines suggests that the jobs depend on this host");
     for proposal in &plain {
         let label = format!("line {}: ", proposal.line);
         output::print_list_item(&label, &masking::without_passwords(&proposal.text));
     }
 
-    dialogue.say("if some of them have to run on every host, answer with their line numbers");
+    dialogue.say("if some of these jobs must run on every host, enter their line numbers");
     let question = "Run them on one host, or on every host? [ONE/every] ";
-    let help = format!("  Type one, every, or numbers from the list, such as {first} {second}: ");
+    let help = format!(
+        "  Type 'one', 'every', or line numbers from the list, such as {first} \
+        {second}: "
+    );
     let exceptions = Dialogue::read_answer(question, &help, |answer| {
         parse_excepted_lines(answer, &lines)
     })?;

@@ -48,7 +48,8 @@ impl Target<'_> {
         }
 
         Err(ConfigError::Config(format!(
-            "you cannot replace {}; only its owner or root can, and its directory must be writable",
+            "you do not have permission to replace {}; you must be its owner or root, and have \
+             write access to its directory",
             path.display()
         )))
     }
@@ -57,7 +58,7 @@ impl Target<'_> {
     pub(super) fn success_message(self) -> String {
         match self {
             Self::Own => "the crontab is installed".to_owned(),
-            Self::File(path) => format!("{} is rewritten", path.display()),
+            Self::File(path) => format!("{} has been updated", path.display()),
         }
     }
 
@@ -67,7 +68,9 @@ impl Target<'_> {
             Self::Own => {
                 // Not a pipe: if dblock died while it wrote to one, half a crontab would be installed.
                 let file = memory_file_with(text).map_err(|error| {
-                    ConfigError::Config(format!("cannot create a file: {error}"))
+                    ConfigError::Config(format!(
+                        "cannot create a temporary file in memory: {error}"
+                    ))
                 })?;
                 run_crontab_program("-", file.into()).map(drop)
             }
@@ -87,7 +90,7 @@ fn may_replace(path: &Path) -> bool {
 fn run_crontab_program(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
     let output = child::run_to_completion("crontab", &[argument], input).map_err(|error| {
         ConfigError::Config(format!(
-            "cannot start crontab: {error}; install cron, or name a file"
+            "cannot start crontab: {error}; install cron, or specify the file to convert"
         ))
     })?;
     if output.status.success() {
@@ -102,9 +105,9 @@ fn run_crontab_program(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigEr
         message
     };
     let hint = if why == "no crontab for root" {
-        "; this is root's crontab, so run the command as the user who owns the jobs, without sudo"
+        "; run the command without sudo, as the user who owns the jobs"
     } else if why.starts_with("no crontab") {
-        "; to convert a file, such as one in /etc/cron.d, name it after --install"
+        "; to convert a file, such as one in /etc/cron.d, use --install FILE"
     } else {
         ""
     };
@@ -183,9 +186,9 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
         }
     }
 
-    let failures = failures.join(", nor in ");
+    let failures = failures.join(", ");
     Err(ConfigError::Config(format!(
-        "cannot save a backup in {failures}"
+        "cannot save a backup in any of these directories: {failures}"
     )))
 }
 

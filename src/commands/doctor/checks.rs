@@ -53,11 +53,11 @@ pub(super) fn check_writers_form_one_cluster(hosts: &[(String, String)]) -> Opti
     Some(Finding::failure(
         "writers",
         format!(
-            "{} all accept writes, but are not one cluster",
+            "these hosts all accept writes, but do not belong to the same cluster: {}",
             names.join(", ")
         ),
         "two runs that connect to different hosts can hold the same lock at the same time",
-        "make all but the primary read-only, or name only the primary in the URL",
+        "make every host except the primary read-only, or list only the primary in the URL",
     ))
 }
 
@@ -97,8 +97,9 @@ pub(super) fn check_clock_offset(offset: Offset, ttl: Ttl) -> Finding {
         Finding::warning(
             "clock",
             observed,
-            "leases are not affected, because only the server's clock counts, but this host \
-             starts its jobs early or late, and times in tables will look wrong",
+            "leases are not affected, because they use only the server's clock; however, this \
+             host will start its jobs early or late, and the times that dblock shows will look \
+             wrong",
             "synchronize both hosts with the same time servers (chrony, ntpd)",
         )
     } else {
@@ -118,10 +119,11 @@ pub(super) fn check_clocks_agree(offsets: &[Offset]) -> Option<Finding> {
 
     Some(Finding::warning(
         "clocks",
-        format!("the clocks of the hosts differ by {apart} ms (± {uncertainty} ms)"),
-        "after a failover to a host whose clock is ahead, leases expire that much sooner than \
+        format!("the clocks of the store's servers differ by {apart} ms (± {uncertainty} ms)"),
+        "after a failover to a server whose clock is ahead, leases expire that much sooner than \
          their holders expect",
-        "synchronize all hosts with the same time servers, and slew the clocks instead of stepping them",
+        "synchronize the servers with the same time source, and slew their clocks instead of \
+         stepping them",
     ))
 }
 
@@ -154,12 +156,12 @@ pub(super) fn check_latency(trial: Trial, ttl: Ttl) -> Finding {
         humantime::format_duration(limit),
     );
 
-    let remedy = "use a longer --ttl: at least ten times the duration of a call";
+    let remedy = "use a longer --ttl, at least ten times the duration of the slowest call";
     if slowest >= limit {
-        let why = "if a renewal takes longer than that, it fails and the job is stopped";
+        let why = "if a renewal takes longer than the limit, it fails and the job is stopped";
         Finding::failure("latency", observed, why, remedy)
     } else if slowest * 2 >= limit {
-        let why = "under load a renewal may exceed this limit, and the job is stopped";
+        let why = "under load, a renewal may exceed the limit, which would stop the job";
         Finding::warning("latency", observed, why, remedy)
     } else {
         Finding::fine("latency", observed)
@@ -212,7 +214,7 @@ fn check_ttl_setting(
     };
 
     let observed = format!(
-        "{origin}: a ttl of {} allows {} for a {what}, but one took {}",
+        "{origin}: a ttl of {} allows {} per {what}, but a {what} took {}",
         humantime::format_duration(ttl.get()),
         humantime::format_duration(store_call_timeout(ttl)),
         format_millis(duration),
@@ -234,7 +236,7 @@ fn check_grant_time(grant: Duration, connect_timeout: Duration) -> Option<Findin
     Some(Finding::warning(
         "latency",
         format!(
-            "logging in and acquiring a lock took {grant} together, and connect-timeout is {limit}"
+            "logging in and acquiring a lock took {grant} in total, but connect-timeout is {limit}"
         ),
         "a run without --every may give up with status 69 before its job starts",
         "raise connect-timeout to at least twice that time",
@@ -251,7 +253,10 @@ fn check_login_time(login: Duration, ttl: Ttl) -> Option<Finding> {
     let (login, limit) = (format_millis(login), humantime::format_duration(limit));
     Some(Finding::failure(
         "latency",
-        format!("the server answers slowly: logging in took {login}, and the limit is {limit}"),
+        format!(
+            "the server is responding slowly: logging in took {login}, but the TTL allows only \
+             {limit} for a login"
+        ),
         "a job that loses its connection cannot renew its lease, and is stopped",
         "use a longer --ttl: at least ten times the duration of a login",
     ))
@@ -266,18 +271,19 @@ pub(super) fn explain_slow_trial(blockers: &[String], failure: &str, has_tables:
     let late = "if leases are not renewed in time, jobs are stopped";
     let (observed, why, remedy) = match blockers {
         [] if !has_tables => (
-            "the store answers slowly".to_owned(),
+            "the store is responding slowly".to_owned(),
             late,
-            "check its load, its disk, and the network path to it",
+            "check the store's load and disk, and the network path to it",
         ),
         [] => (
-            format!("the server answers slowly, and no blocking session was found{failure}"),
+            format!("the server is responding slowly, but no blocking session was found{failure}"),
             late,
-            "check its locks, replication, load and disk, and the network",
+            "check the server's locks, replication, load, disk and network",
         ),
         _ => (
             blockers.join("; "),
-            "its locks on dblock's tables prevent renewals, so jobs are stopped",
+            "another session has locked dblock's tables, so leases cannot be renewed and jobs are \
+             stopped",
             "end that transaction, or kill its session;\n\
              exclude dblock's tables from backups and migrations that lock them",
         ),
@@ -290,10 +296,10 @@ pub(super) fn check_encryption(to: &str, encrypted: bool) -> Finding {
     let is_local = to.starts_with('/') || to.starts_with("127.") || to.starts_with("[::1]");
     match (encrypted, is_local) {
         (true, _) => Finding::fine("encryption", format!("TLS to {to}")),
-        (false, true) => Finding::fine("encryption", format!("none to {to}, on this host")),
+        (false, true) => Finding::fine("encryption", format!("none ({to} is on this host)")),
         (false, false) => Finding::warning(
             "encryption",
-            format!("none to {to}"),
+            format!("the connection to {to} is not encrypted"),
             "others on the network can read and change the traffic",
             "install a certificate on the server, and give dblock the CA certificate (--ssl-ca)",
         ),
@@ -315,7 +321,7 @@ pub(super) fn troubled_job_warnings(troubles: &[(&Key, &Diagnosis)]) -> Vec<Find
     }
 
     if troubles.len() > JOBS_LISTED {
-        let observed = format!("{} more with problems", troubles.len() - JOBS_LISTED);
+        let observed = format!("other jobs with problems: {}", troubles.len() - JOBS_LISTED);
         findings.push(Finding::warning(JOBS_CHECK, observed, why, "dblock status"));
     }
     findings
@@ -337,8 +343,8 @@ pub(super) fn warning_on_missing_job_data(gap: &str) -> Finding {
     Finding::warning(
         "examination",
         format!("cannot read {gap}"),
-        "jobs with problems may not be listed",
-        "see the other findings, and run 'dblock doctor' again",
+        "some jobs with problems may be missing from this report",
+        "fix any other problems in this report, then run 'dblock doctor' again",
     )
 }
 
@@ -372,12 +378,12 @@ pub(super) fn absent_preferred_host_warnings(schedules: &[ScheduleState]) -> Vec
         findings.push(Finding::warning(
             "prefer",
             sanitize(&format!(
-                "{host} is preferred, but has not been running {}",
+                "{host} is preferred, but other hosts have been running {}",
                 list_first_names(&keys)
             )),
             "a job may not find the files that another job left on a different host",
-            "if that host is up, check for a typo by comparing the name with what hostname(1) \
-             prints there; a job that runs separately on each host needs --prefer ''",
+            "if the preferred host is up, run 'hostname' on it to check its name;\n\
+             if a job has a separate key on each host, add --prefer '' to that job",
         ));
     }
     findings
@@ -484,11 +490,11 @@ mod tests {
         assert!(warnings(200, 100, timing).is_empty());
         assert_eq!(
             warnings(900, 300, timing),
-            ["c.toml, line 2: a ttl of 1s allows 300ms for a call, but one took 300.0 ms"]
+            ["c.toml, line 2: a ttl of 1s allows 300ms per call, but a call took 300.0 ms"]
         );
         assert_eq!(
             warnings(900, 100, timing),
-            ["c.toml, line 2: a ttl of 1s allows 300ms for a login, but one took 900.0 ms"]
+            ["c.toml, line 2: a ttl of 1s allows 300ms per login, but a login took 900.0 ms"]
         );
     }
 
@@ -497,7 +503,7 @@ mod tests {
         assert!(warnings(3000, 1000, usual_timing()).is_empty());
         assert_eq!(
             warnings(4500, 1500, usual_timing()),
-            ["logging in and acquiring a lock took 6000.0 ms together, and connect-timeout is 5s"]
+            ["logging in and acquiring a lock took 6000.0 ms in total, but connect-timeout is 5s"]
         );
     }
 

@@ -60,7 +60,7 @@ impl HostFindings {
         for finding in &mut self.findings {
             if finding.check == EXAMINATION {
                 finding.severity = Severity::Failure;
-                finding.why = "no host was found that accepts locks";
+                finding.why = "no host was found that can grant locks";
             }
         }
     }
@@ -152,7 +152,7 @@ pub(super) fn examine_host(
                 EXAMINATION,
                 format!("the host could not be examined: {error}"),
                 "some checks could not be run",
-                "see the other findings, and run 'dblock doctor' again",
+                "fix any other problems in this report, then run 'dblock doctor' again",
             ));
         }
         Err(error) => return Err(error.into()),
@@ -189,9 +189,10 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
     }
     advice_by_store_kind(
         endpoint,
-        "check the password, and see 'dblock config show' for the account. If it lacks \
-         privileges, an administrator has to run the statements of 'dblock init --print-sql'; for \
-         a new account, run the command in their last line too",
+        "check the user name (see 'dblock config show') and password;\n\
+         if the account lacks privileges, ask an administrator\n\
+         to run the SQL from 'dblock init --print-sql';\n\
+         for a new account, also run the command in the last line of that output",
         "check the URL and the account with 'dblock config show'",
     )
 }
@@ -259,7 +260,12 @@ fn run_trial_with_probe(
     let outcome = loop {
         match result.recv_timeout(SLOW_TRIAL) {
             Ok(outcome) => break outcome,
-            Err(RecvTimeoutError::Disconnected) => break Err(unavailable_error("the thread died")),
+            Err(RecvTimeoutError::Disconnected) => {
+                break Err(unavailable_error(
+                    "the thread that tests the \
+                store has died",
+                ));
+            }
             Err(RecvTimeoutError::Timeout) => is_slow = true,
         }
         if blockers.is_empty() {
@@ -288,21 +294,21 @@ fn run_trial_with_probe(
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server has just started or may have lost data, and isn't granting leases yet",
-            "jobs must wait for any leases the server may have lost to expire",
+            "the server may have lost some leases, so jobs must wait for those to expire",
             "run 'dblock doctor' again in a minute",
         )),
         Err(error) => findings.push(Finding::failure(
             "trial",
             error_text_without_repair_sql(error),
-            "a lease could not be acquired, renewed and released",
+            "dblock failed to acquire, renew or release a test lease",
             advice_by_store_kind(
                 endpoint,
-                "see the other findings;\n\
-                 'dblock init --print-sql' prints the tables and the privileges",
+                "fix any other problems in this report first;\n\
+                 'dblock init --print-sql' shows the required tables and privileges",
                 concat!(
-                    "see the other findings;\n",
+                    "fix any other problems in this report first;\n",
                     guide!("stores"),
-                    " says what the store needs"
+                    " lists the requirements for each store"
                 ),
             ),
         )),

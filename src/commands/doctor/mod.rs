@@ -182,7 +182,7 @@ impl Hosts {
                 "reachable",
                 format!("{error:#}"),
                 "if the other hosts fail, this one cannot take over",
-                "find out why it does not answer, or remove it from the URL",
+                "find out why this host is not responding, or remove it from the URL",
             );
             findings.push(Finding { host, ..warning });
         }

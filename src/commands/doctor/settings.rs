@@ -21,7 +21,7 @@ pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
         findings.push(Finding::warning(
             SETTINGS,
             why,
-            "'dblock run' refuses these settings, and does not start its job",
+            "'dblock run' will reject these settings and will not start the job",
             "correct the file, and run 'dblock doctor' again",
         ));
     }
@@ -60,7 +60,8 @@ fn check_file_permissions(path: &Path) -> Option<Finding> {
     Some(Finding::warning(
         SETTINGS,
         format!("every user can write to {path}"),
-        "the file can name a command, which dblock runs as the user of the jobs",
+        "any user could add a command to the file, and dblock would run it as the user who runs \
+         the jobs",
         format!("chmod o-w {}", quote(&path)),
     ))
 }

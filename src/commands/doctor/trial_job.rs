@@ -18,7 +18,7 @@ const JOB_TIMEOUT: Duration = Duration::from_secs(30);
 /// Runs the test job. Call this before any thread is started.
 pub(super) fn check_guard() -> Finding {
     let Err(error) = run_test_job() else {
-        return Finding::fine(CHECK, "a test job ran under its guard");
+        return Finding::fine(CHECK, "a test job ran under the guard process");
     };
 
     let (seen, remedy) = match error.downcast::<UnfitHost>() {
@@ -29,7 +29,7 @@ pub(super) fn check_guard() -> Finding {
 }
 
 const OTHER_REMEDY: &str =
-    "check this user's limits (ulimit -a), and which system calls a sandbox allows";
+    "check this user's limits (ulimit -a), and whether a sandbox blocks system calls";
 
 fn run_test_job() -> Result<(), Error> {
     host::check_can_run_job()?;
@@ -80,4 +80,4 @@ fn run_test_job() -> Result<(), Error> {
     bail!(UNSEEN)
 }
 
-const UNSEEN: &str = "the guard did not detect the end of a test job";
+const UNSEEN: &str = "the guard process did not detect that the test job had exited";

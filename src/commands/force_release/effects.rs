@@ -58,26 +58,26 @@ fn heading(row: &Holder) -> String {
         State::Held | State::Revoked => format!("held for {}", format_duration(row.held)),
         State::Expired => "expired".to_owned(),
         _ => format!(
-            "ended, closed for another {}",
+            "ended, but the key is unavailable for another {}",
             format_duration(row.remaining)
         ),
     };
-    format!("\"{key}\" of {}, {state}{note}", HolderDisplay(row))
+    format!("\"{key}\" on {}: {state}{note}", HolderDisplay(row))
 }
 
 fn effects_of_revoking(row: &Holder, next: &str) -> [String; 2] {
     let Claimant { host, command, .. } = &row.claimant;
     let on_job = match &row.revocation {
-        Some(revocation) => format!("  was already {revocation}"),
-        None => format!("  stops {command} on {host} (SIGTERM, then SIGKILL)"),
+        Some(revocation) => format!("  the lease was already {revocation}"),
+        None => format!("  this stops {command} on {host} (SIGTERM, then SIGKILL)"),
     };
 
     // At worst a full TTL, because the holder may renew before the user answers.
     let ttl = format_duration(row.ttl);
     let on_key = if has_missed_renewal(row) {
-        format!("  frees the key within {ttl}; {next}")
+        format!("  this frees the key within {ttl}; {next}")
     } else {
-        format!("  frees the key within {ttl}, usually in seconds; {next}")
+        format!("  this frees the key within {ttl}, usually in seconds; {next}")
     };
 
     [on_job, on_key]
@@ -88,10 +88,10 @@ fn effects_of_deleting(row: &Holder, next: &str) -> Vec<String> {
     if row.state.is_live() && row.kind == Kind::Acquire {
         let host = &row.claimant.host;
         lines.push(format!(
-            "  does not stop the script on {host} that holds it"
+            "  this does not stop the script on {host} that holds the lock"
         ));
     }
-    lines.push(format!("  frees the key at once; {next}"));
+    lines.push(format!("  this frees the key at once; {next}"));
     lines
 }
 
@@ -104,8 +104,8 @@ pub(super) fn running_job_warning(row: &Holder) -> Option<String> {
     let host = &row.claimant.host;
     let left = format_duration(row.remaining);
     Some(format!(
-        "warning: the job on {host} may keep running for up to {left}, at the same time as the \
-         next one"
+        "warning: the job on {host} may keep running for up to {left}, and overlap with the next \
+         run"
     ))
 }
 
@@ -113,8 +113,8 @@ pub(super) fn running_job_warning(row: &Holder) -> Option<String> {
 pub(super) fn still_locked_warning(row: &Holder, session: &LockingSession) -> String {
     let LockingSession { id, show, end } = session;
     format!(
-        "warning: session {id} on the database server still locks \"{}\", for up to {}; if {} is \
-         dead, find that session with '{show}' and end it with '{end}'",
+        "warning: session {id} on the database server still holds a lock on \"{}\", and may keep \
+         it for up to {}; if {} is dead, find that session with '{show}' and end it with '{end}'",
         row.grant.key,
         format_duration(row.remaining),
         row.claimant.host
@@ -132,7 +132,7 @@ pub(super) fn advice_on_dead_holder(row: &Holder) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{} has not renewed for {}; if it is dead, --now frees the key at once",
+        "{} has not renewed its lease for {}; if that host is dead, --now frees the key at once",
         row.claimant.host,
         format_duration(row.time_since_renewal())
     ))

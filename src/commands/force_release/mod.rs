@@ -138,7 +138,7 @@ impl Eviction<'_> {
             let was_there = self.remove("removed", row)?;
             if !was_there {
                 console.warn(&format!(
-                    "{} has released it in the meantime",
+                    "{} had already released the lock",
                     HolderDisplay(row)
                 ));
             }
@@ -177,7 +177,7 @@ impl Eviction<'_> {
             };
             let longest_wait = stopping.iter().map(Awaited::time_left).max();
             let left = format_duration(longest_wait.unwrap_or_default());
-            let line = format!("free within {left}, waiting for {who} to notice and stop the job");
+            let line = format!("waiting up to {left} for {who} to notice and stop the job");
             self.progress.update(&line);
 
             let is_interrupted = match &interrupt {
@@ -189,7 +189,10 @@ impl Eviction<'_> {
             };
             if is_interrupted {
                 self.progress.clear();
-                let line = format!("the lease stays revoked: {who} will stop within {left}");
+                let line = format!(
+                    "stopped waiting, but the lease stays revoked: {who} will stop the \
+                        job within {left}"
+                );
                 self.session.console.warn(&line);
                 return Ok(Exit::Signal(Sig::Int.number()));
             }
@@ -309,7 +312,7 @@ impl Eviction<'_> {
         // The lock is free whether or not anybody reads this.
         if let Err(error) = output::print(&(sanitize(&line) + "\n")) {
             console.warn(&format!(
-                "warning: released, but cannot print the result: {error}"
+                "warning: the lock was released, but the result could not be printed: {error}"
             ));
         }
         if let Some(session) = locked_by {
@@ -330,8 +333,8 @@ impl Eviction<'_> {
             .iter()
             .find(|row| row.state == State::Held && row.grant.slot == freed.grant.slot);
         Ok(match new_holder {
-            Some(new) if has_job(new) => format!("{} is running it now", new.claimant.host),
-            Some(new) => format!("{} holds it now", new.claimant.host),
+            Some(new) if has_job(new) => format!("{} is now running the job", new.claimant.host),
+            Some(new) => format!("{} now holds the lock", new.claimant.host),
             // A waiter named in the confirmation prompt may have run its job and exited by now.
             None if waiters.is_empty() && rows.is_empty() => "the lock is free".to_owned(),
             None => describe_successor(key, &rows, waiters.first()),
@@ -354,14 +357,15 @@ fn nothing_to_release_message(args: &ForceReleaseArgs, blocks: &[Holder]) -> Str
         let note = note_suffix(&block.claimant);
         let command = command_for_key("unblock", key);
         return format!(
-            "\"{key}\" is not held but blocked{until}{note}: '{command}' lifts the block"
+            "\"{key}\" is not held, but it is blocked{until}{note}; to lift the block, run \
+             '{command}'"
         );
     }
 
     let state = match (&args.owner, &args.host, args.slot) {
         (Some(_), ..) => "not held by that owner".to_owned(),
         (None, Some(host), _) => format!("not held by {host}"),
-        (None, None, Some(slot)) => format!("free in slot {slot}"),
+        (None, None, Some(slot)) => format!("not held in slot {slot}"),
         (None, None, None) => "free".to_owned(),
     };
     format!("\"{key}\" is {state}: nothing to release")

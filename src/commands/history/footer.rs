@@ -61,7 +61,10 @@ fn unknown_key_hints(session: &mut Session, query: &Query) -> String {
     let mut text = String::new();
     for key in query.keys.iter().take(FOOTER_KEYS_MAX) {
         if let Some(near) = listing::suggestion_if_unknown(session, key) {
-            text += &output::sanitize(&format!("{key}: never seen; did you mean {near}?"));
+            text += &output::sanitize(&format!(
+                "{key}: dblock has never seen this key; did you \
+                mean {near}?"
+            ));
             text.push('\n');
         }
     }

@@ -308,7 +308,7 @@ fn draw_chart(
 
     if !is_whole && args.limit.is_none() {
         session.console.warn(&format_args!(
-            "only the last {} leases are shown; --limit shows more",
+            "only the last {} leases are shown; use --limit to show more",
             query.limit
         ));
     }

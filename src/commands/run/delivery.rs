@@ -90,7 +90,10 @@ impl Delivery {
         for incoming in events.close_store_within(TIMEOUT) {
             self.interrupted |= asks_to_stop(&incoming);
             if let Some(Reply::Recorded(Err(error))) = incoming.reply() {
-                let text = format_args!("warning: the job's last lines were not saved: {error}");
+                let text = format_args!(
+                    "warning: the last lines of the job's output were not \
+                    saved: {error}"
+                );
                 console.warn(&text);
             }
         }
@@ -106,7 +109,10 @@ impl Delivery {
         let faults = self.faults.as_ref()?;
         let why = match faults.lost.as_deref() {
             Some(why) => why,
-            None if faults.is_cut_off && self.must_arrive => "its reader has closed the pipe",
+            None if faults.is_cut_off && self.must_arrive => {
+                "the program that was reading it \
+                closed the pipe"
+            }
             None => return None,
         };
         Some(format!("some of the job's output was lost: {why}"))

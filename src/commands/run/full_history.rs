@@ -21,8 +21,9 @@ impl FullHistoryWarning {
 
     pub(super) fn print(&self, key: &Key, console: Console) {
         let text = format!(
-            "the job under \"{key}\" did not succeed, but 'status' and 'alert' cannot see this run, because \
-             the store has no space for its history; free some space on its disk"
+            "job \"{key}\" did not succeed, but 'dblock status' and 'dblock alert' will not \
+             report this, because the store has no space to record the run; free some disk space \
+             on the store"
         );
         if console.is_unattended() && self.claim_daily_mail() {
             console.warn(&format_args!("warning: {text}; {REMARK}"));

@@ -118,15 +118,18 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
 }
 
 fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, console: Console) {
-    console.info(&format_args!("asking {} for \"{key}\"", store.identity()));
+    console.info(&format_args!(
+        "requesting the lock \"{key}\" from {}",
+        store.identity()
+    ));
 
     if let Some(start) = start
         && !start.delay_for_preferred_hosts().is_zero()
     {
         let head_start = output::format_exact_duration(start.delay_for_preferred_hosts());
         console.info(&format_args!(
-            "waiting {head_start} so that the preferred hosts can go first, unless the job is \
-             already done"
+            "if the job is not already done, this host will wait {head_start} so that the \
+             preferred hosts can go first"
         ));
     }
 }
@@ -141,12 +144,12 @@ fn exec_under_enclosing_lease(
 ) -> Result<Exit, Error> {
     if !spec.need_own_lease.is_empty() {
         console.warn(&format_args!(
-            "warning: {} has no effect under the lease of the enclosing job",
+            "warning: ignoring {}, because this command runs under the enclosing job's lease",
             spec.need_own_lease.join(", ")
         ));
     }
     console.info(&format_args!(
-        "\"{}\" is held by the enclosing job; running under token {}",
+        "\"{}\" is held by the enclosing job; running the command under that lease (token {})",
         record.grant.key, record.grant.token
     ));
 

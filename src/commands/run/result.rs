@@ -125,7 +125,7 @@ impl RunResult {
             (Outcome::Ended(_), _) => console.advise(reason),
             // Only "command not found" gets a hint here: other launch errors state their cause.
             (Outcome::NotStarted(fault), None) if fault.kind == Unstarted::NotFound => {
-                let hint = "check its name and its path";
+                let hint = "check the command's name and path";
                 console.error(
                     &ErrorMessage::from_line_and_advice(reason, &self.advice)
                         .or_hint(hint.to_owned()),

@@ -155,8 +155,8 @@ impl ServiceReporter {
         let has_stopped_leftovers = self.has_leftovers && self.plan.scope() == Scope::Tree;
         if self.has_exited_at_once && has_stopped_leftovers {
             let line = format!(
-                "the service \"{}\" exited at once and left processes behind, so dblock stopped \
-                 them; the worker has to stay in the foreground",
+                "the service \"{}\" exited immediately and left processes behind, so dblock \
+                 stopped them; a service must stay in the foreground",
                 self.key
             );
             daily_mail::warn_once_a_day(mail, self.console, &line);

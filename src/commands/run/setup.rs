@@ -111,7 +111,7 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
 
     let (capture, pipes) = if spec.keep_output || spec.output_on_failure {
         let (capture, pipes) = Capture::fork(spec.output_on_failure)
-            .context("cannot start the process for the job's output")?;
+            .context("cannot start the process that captures the job's output")?;
         (Some(capture), Some(pipes))
     } else {
         (None, None)

@@ -55,7 +55,10 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     let overview = listing::read_overview(session, &listed)?;
     if let Some(unread) = &overview.unread {
         // The JSON array has no field for this warning.
-        let advice = format_args!("diagnoses may be missing: cannot read {unread}");
+        let advice = format_args!(
+            "some diagnoses may be missing, because dblock cannot read \
+            {unread}"
+        );
         session.console.advise(&advice);
     }
     let diagnoses = &overview.diagnoses;

@@ -102,6 +102,6 @@ fn describe_obstacle(session: &mut Session, key: &Key) -> Result<Option<String>,
 
     match session.skipped_in_a_row(key)? {
         0 => Ok(Some(text)),
-        skipped => Ok(Some(format!("{text}, {skipped} skipped"))),
+        skipped => Ok(Some(format!("{text} (skipped runs: {skipped})"))),
     }
 }

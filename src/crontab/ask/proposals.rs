@@ -90,7 +90,12 @@ pub(crate) fn propose(
         };
 
         let proposal = if skip_applies {
-            hidden_proposal(job, Placement::EveryHost, "its comment says so")
+            hidden_proposal(
+                job,
+                Placement::EveryHost,
+                "this is set by the '# dblock:' comment \
+                above the job",
+            )
         } else if let Some(locked) = locked
             && let Some(review) = review
         {
@@ -102,7 +107,11 @@ pub(crate) fn propose(
         } else {
             Proposal {
                 is_routine: was_converted,
-                ..proposal_without_question(job, Placement::EveryHost, "it has no due times")
+                ..proposal_without_question(
+                    job,
+                    Placement::EveryHost,
+                    "this job has no scheduled run times",
+                )
             }
         };
         proposals.push(proposal);
@@ -203,15 +212,18 @@ fn proposal_for_converted_job(
     locked: &LockedCommand<'_>,
     review: Review,
 ) -> Proposal {
-    let mut proposal =
-        proposal_without_question(job, Placement::OneHost, "it is already converted");
+    let mut proposal = proposal_without_question(
+        job,
+        Placement::OneHost,
+        "this line has already been converted",
+    );
     if let Some(doubt) = review.doubt
         && remedies::may_need_no_lock(doubt)
         && let Some(key) = locked.value("key")
         && looks_generated(key)
         && job.marker.is_none()
     {
-        proposal.reasons.push(format!("but {doubt}"));
+        proposal.reasons.push(format!("however, {doubt}"));
         if locked.may_skip_starts(job) {
             proposal
                 .reasons
@@ -233,7 +245,12 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
     if job.directive.is_some() {
         return Ok(Proposal {
             is_new: true,
-            ..proposal_without_question(job, Placement::OneHost, "its comment says so")
+            ..proposal_without_question(
+                job,
+                Placement::OneHost,
+                "this is set by the '# dblock:' \
+                comment above the job",
+            )
         });
     }
 
@@ -273,7 +290,10 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
         }
         let warning = [
             format!("warning: {}", describe_host_check(&check)),
-            format!("{IF_IT_PICKS_ONE_HOST}, let the entry run on every host"),
+            format!(
+                "{IF_IT_PICKS_ONE_HOST}, the job already runs only once and needs no lock, so let \
+                 the entry run on every host"
+            ),
         ];
         // In front, because the last reason may introduce the line to write instead.
         proposal.reasons.splice(..0, warning);

@@ -59,23 +59,27 @@ pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advi
 fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let (why, remedy) = match why_alerts_are_discarded(job)? {
-            Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above it"),
+            Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above this entry"),
             Discarded::VariableInMailto => (
-                "cron does not expand the variable in MAILTO, except for recent versions of cronie",
-                "write the address there",
+                "cron does not expand variables in MAILTO (only recent versions of cronie do)",
+                "put the actual address in MAILTO",
             ),
-            Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
+            Discarded::DevNull => (
+                "this entry's output goes to /dev/null",
+                "remove that redirection so that cron can mail the output",
+            ),
             Discarded::MailOnlyOnFailure => (
                 "the -n option stops cron from mailing them",
-                "remove the -n",
+                "remove the -n option",
             ),
             Discarded::Chronic => (
                 "chronic and cronic show output only after a failure",
-                "start dblock directly",
+                "run dblock without that wrapper",
             ),
         };
         Some(job.note(format!(
-            "these alerts reach nobody, because {why}; {remedy}, or send them with --command"
+            "nobody will receive these alerts, because {why}; {remedy}, or send the alerts with \
+             --command"
         )))
     })
 }
@@ -95,11 +99,12 @@ fn check_unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Line
 fn check_stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let text = if job.is_directive_stray && LockedCommand::parse(job).is_some() {
-            "this comment is for a removed or commented-out entry, so it has no effect on any \
-             locked entry; delete it, or move it down if it is meant for the next job"
+            "this comment belongs to a removed or commented-out entry, so it does not affect any \
+             entry that uses dblock; delete the comment, or move it down if it is meant for the \
+             next job"
         } else if job.skip_owner.is_missing() && !mentions_dblock(job) {
-            "the entry for this skip was removed, so the skip now makes the next job run on every \
-             host; delete it, or move it down if it is meant for that job"
+            "this skip comment belongs to an entry that was removed, so it now makes the next job \
+             run on every host; delete the comment, or move it down if it is meant for that job"
         } else {
             return None;
         };
@@ -114,8 +119,9 @@ fn check_ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
         for line in lines {
             if let Some(every) = line.every_without_ignored_zone(lines) {
                 notes.push(line.job.note(format!(
-                    "BusyBox's crond ignores CRON_TZ, so on a host in another zone this --every \
-                     misses runs; write --every '{every}' on all hosts, between two runs"
+                    "BusyBox's crond ignores CRON_TZ, so with the current --every value, a host \
+                     in another time zone will miss runs; change it to --every '{every}' on all \
+                     hosts before the job's next run"
                 )));
             }
         }
@@ -128,8 +134,8 @@ fn check_ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
         && let Some(line) = lines.find(|line| line.job.ignored_cron_tz().is_some())
     {
         notes.push(line.job.note(
-            "BusyBox's crond ignores CRON_TZ, and starts the entries in the host's time zone; \
-             write their times in that zone, and remove CRON_TZ",
+            "BusyBox's crond ignores CRON_TZ and runs jobs in the host's time zone; convert the \
+             times in this crontab to the host's time zone, and remove CRON_TZ",
         ));
     }
     notes
@@ -146,7 +152,7 @@ fn check_options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item =
         given.retain(|name| locked.option(name).is_some());
         let advice = advice_on_missing_every(&given)?;
         Some(job.note(format!(
-            "{advice}, unless the settings define 'every' for this key"
+            "{advice} (unless the configuration file sets 'every' for this key)"
         )))
     })
 }
@@ -161,8 +167,8 @@ fn check_variables_as_programs<'a>(table: &'a Table<'_>) -> impl Iterator<Item =
         // The value may be a secret.
         let (name, _value) = program.text.split_once('=')?;
         Some(job.note(format!(
-            "dblock would treat {name}=… as the program, and exit with 127; to set a variable, run \
-             env with it: write 'env' before {name}"
+            "dblock would treat {name}=… as the program to run, and exit with status 127; to set \
+             the variable for the job, insert 'env' before {name}"
         )))
     })
 }
@@ -182,8 +188,9 @@ fn check_ttls_beyond_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = 
 
         let half = humantime::format_duration(period / 2);
         Some(job.note(format!(
-            "if its host dies, --ttl {written} stops other hosts from taking over this run or starting the next; \
-             give it a --ttl below {half}"
+            "if the host running this job dies, its lock can take up to {written} (--ttl) to \
+             expire, which prevents other hosts from taking over the run or starting the next one \
+             on time; use a --ttl below {half}"
         )))
     })
 }
@@ -205,8 +212,9 @@ fn check_archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item 
         }
 
         Some(job.note(
-            "Matomo's core:archive does nothing, and exits with 0, if ps shows its command too \
-             often; to remove one copy, write 'exec' before 'dblock run'",
+            "Matomo's core:archive does nothing, but still exits with status 0, if its command \
+             line appears too many times in the output of ps; insert 'exec' before 'dblock run' \
+             so that cron's shell is no longer counted",
         ))
     })
 }
@@ -225,7 +233,8 @@ fn check_waiting_services<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Line
         }
 
         Some(job.note(
-            "each time cron starts this service, it adds a standby; add --no-wait --quiet --busy-exit 0",
+            "each time cron starts this service, another standby process is left waiting for the \
+             lock; to prevent that, add --no-wait --quiet --busy-exit 0",
         ))
     })
 }

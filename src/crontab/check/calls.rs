@@ -44,7 +44,7 @@ pub(super) fn advice_on_calls(
             && let Some(why) = likely_usage_error(&call.words[1..], &arguments)
             && mistake_in_call(job, &call).is_none()
         {
-            advice.push(format!("dblock would probably exit with 64: {why}"));
+            advice.push(format!("dblock would probably exit with status 64: {why}"));
         }
 
         let is_missing = |name: &str| {

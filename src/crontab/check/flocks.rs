@@ -38,9 +38,9 @@ pub(crate) fn check_shared_flocks(
             .collect();
         lines.dedup();
         let (others, all) = match &lines[1..] {
-            [one] => (format!("that of line {one}"), "both lines"),
+            [one] => (format!("the job on line {one}"), "both lines"),
             several => (
-                format!("those of lines {}", several.join(", ")),
+                format!("the jobs on lines {}", several.join(", ")),
                 "all these lines",
             ),
         };
@@ -53,10 +53,11 @@ pub(crate) fn check_shared_flocks(
         notes.push(LineNote::new(
             number(jobs[0].line),
             format!(
-                "this job and {others} lock {file} with flock, which does not keep them apart on two \
-                 hosts; first convert the crontab, and only then, in {all} and on each host, write 'dblock run \
-                 --key {}{ttl} --wait --' in place of flock and its file; for flock -n, write '--quiet --busy-exit 0' \
-                 in place of --wait",
+                "this job and {others} use flock on {file}, but flock cannot stop them from \
+                 overlapping if they run on different hosts; after converting the crontab, edit \
+                 {all} on each host and replace flock and its file argument with 'dblock run \
+                 --key {}{ttl} --wait --' (if the line uses flock -n, use '--quiet --busy-exit 0' \
+                 instead of --wait)",
                 quote(&file)
             ),
         ));

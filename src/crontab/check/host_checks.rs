@@ -15,9 +15,10 @@ use crate::crontab::read::steps::parse_steps;
 use crate::crontab::read::syntax::AndOr;
 
 /// The condition under which the job runs only once without the lock.
-pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str = "if that check already picks one host";
+pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
+    "if that check passes on exactly one host";
 
-const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
+const SEE_MANUAL: &str = "see HOST CHECKS in 'man dblock-crontab'";
 
 pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
     let locked = LockedCommand::parse(job)?;
@@ -32,9 +33,10 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
         return Some(job.note(format!("{finding}; {SEE_MANUAL}")));
     }
     Some(job.note(format!(
-        "{finding}; {IF_IT_PICKS_ONE_HOST}, write the entry without dblock, put '# dblock: skip' \
-         above it in place of any other such comment, and retire its key if it has been in use; \
-         otherwise, or to keep its alerts and options, {SEE_MANUAL}"
+        "{finding}; {IF_IT_PICKS_ONE_HOST}, the job needs no lock: remove dblock from the entry, \
+         put '# dblock: skip' above it in place of any other '# dblock:' comment, and retire any \
+         key the job has used; for other checks, or to keep dblock's alerts and options, \
+         {SEE_MANUAL}"
     )))
 }
 
@@ -75,7 +77,7 @@ fn name_of_host_check(and_or: &AndOr<'_>) -> Option<String> {
     }
 
     if step.is_one_of("[ [[ test") {
-        Some("a test".to_owned())
+        Some("a test in the command".to_owned())
     } else {
         Some(step.program().to_owned())
     }
@@ -91,7 +93,8 @@ fn find_host_check_by_request(script: Script<'_>) -> Option<String> {
 
 pub(in crate::crontab) fn describe_host_check(program: &str) -> String {
     format!(
-        "{program} seems to decide whether the job runs, and a host that skips it can stop the others from running it"
+        "{program} seems to decide whether the job runs; if a host that fails this check gets the \
+         lock first, the other hosts may skip the job too"
     )
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn find_mistakes(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineN
     let named = named_keys(table);
     for job in &table.jobs {
         if let Some(why) = usage_error(job, &named, host) {
-            problems.push(job.note(format!("dblock would exit with 64: {why}")));
+            problems.push(job.note(format!("dblock would exit with status 64: {why}")));
             refused_lines.insert(job.line);
         }
         problems.extend(job.percent_cut_warning());
@@ -70,7 +70,7 @@ fn why_cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> 
     if !program.contains(['$', '~']) && !host.finds_program(program, job.path()) {
         let path = job.path();
         return Some(job.note(format!(
-            "cron does not find {program} with PATH={path}; write its full path"
+            "cron cannot find {program} with PATH={path}; use the full path to the program"
         )));
     }
 
@@ -92,8 +92,10 @@ fn check_every_fits_times(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
             if let Some(right) = line.corrected_every(lines)
                 && let Some(given) = line.locked.value("every")
             {
-                let text =
-                    format!("--every '{given}' differs from the time fields; write '{right}'");
+                let text = format!(
+                    "--every '{given}' differs from the time fields of this entry; change \
+                        it to '{right}'"
+                );
                 problems.push(line.job.note(text));
             }
         }
@@ -115,8 +117,8 @@ fn check_shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
         let first = *first_lines.entry((store, key)).or_insert(job.line);
         if first != job.line {
             problems.push(job.note(format!(
-                "line {first} uses the key {key} for another job, so only one of them runs; give \
-                 each job its own key"
+                "line {first} uses the key {key} for a different job, so only one of the two jobs \
+                 will run; give each job its own key"
             )));
         }
     }

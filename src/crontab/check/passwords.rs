@@ -25,8 +25,9 @@ pub(super) fn check_mailed_passwords(table: &Table<'_>) -> Vec<LineNote> {
         for (line, value) in assignments {
             if has_password(name, value) {
                 let text = format!(
-                    "cron copies {name} into its mails, with the password; change the password, and keep \
-                     the new one in a file: see password-file in dblock(1)"
+                    "cron copies {name}, including the password, into every email it sends; \
+                     change the password, and keep the new one in a file (see password-file in \
+                     dblock(1))"
                 );
                 notes.push(LineNote::new(line, text));
             }

@@ -36,8 +36,8 @@ fn notes_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             below.is_empty() || (has_run_above && !below.iter().any(calls_dblock_run));
         if is_misplaced && !list.is_empty() {
             let text = format!(
-                "{PREFER} applies only to the jobs below it, and none of them is under the lock; \
-                 move it above the jobs"
+                "{PREFER} applies only to the jobs below it, and none of those uses dblock; move \
+                 it above the jobs that do"
             );
             notes.push(LineNote::new(line, text));
         }
@@ -84,7 +84,7 @@ fn unmatched_host_warning(setting: &str, list: &str, host: &dyn CronHost) -> Opt
     let why = if name.contains(['$', '`']) {
         "cron does not expand it"
     } else if is_address(name, host) {
-        "it is an address"
+        "it is an address rather than a host name"
     } else {
         "it is not a host name"
     };

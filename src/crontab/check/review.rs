@@ -57,14 +57,17 @@ pub(crate) fn check_missing_settings(table: &Table<'_>, host: &dyn CronHost) -> 
         if let Some(name) = launch.setting_dropped_by_cron() {
             let file = host.file_for_settings(job.user);
             return Some(job.note(format!(
-                "BusyBox's crond does not pass {name} on; put the setting into {file}"
+                "BusyBox's crond does not pass {name} on to jobs; put the setting in {file} instead"
             )));
         }
 
         let is_new = tried.insert(launch.store_identity(false));
         if is_new && host.store_setting(&launch) == StoreSetting::Missing {
             let file = host.file_for_settings(job.user);
-            let text = format!("this host has no store for cron's jobs; configure one in {file}");
+            let text = format!(
+                "this host has no store configured for cron jobs; configure one in \
+                {file}"
+            );
             return Some(job.note(text));
         }
     }
@@ -79,7 +82,8 @@ fn check_missing_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote
         return None;
     }
 
-    let text = "cron cannot run this line; in this file, the name of a user comes before dblock";
+    let text = "cron cannot run this line; in this file, a user name is required before the \
+        dblock command";
     Some(job.note(text))
 }
 
@@ -94,7 +98,7 @@ fn check_missing_lock(job: &JobLine<'_>) -> Option<LineNote> {
     }
 
     let remedy = match job.marker {
-        Some(marker) => format!("let {} add dblock to it", marker.program),
+        Some(marker) => format!("add dblock to it in your {} configuration", marker.program),
         None => "convert it with --install".to_owned(),
     };
     Some(job.note(format!(
@@ -148,12 +152,16 @@ fn review_conversion(
     if let Some(name) = naming::legacy_name_with_password(&original.tokens)
         && locked.value("key").is_some_and(|key| key.contains(&name))
     {
-        texts.push("its key reveals the password that is piped into the command; give it another key, and retire this one with 'dblock retire KEY'".into());
+        texts.push(
+            "the job's key reveals the password that is piped into the command; choose a \
+            different key, and retire the old one with 'dblock retire KEY'"
+                .into(),
+        );
     }
     if job.is_skipped() && !job.is_directive_stray {
         texts.push(
-            "its comment says skip, but it is under the lock; remove either the comment or \
-            the lock"
+            "this job has a '# dblock: skip' comment, but it still runs under the lock; remove \
+             either the comment or 'dblock run'"
                 .into(),
         );
     }
@@ -209,7 +217,8 @@ fn differences_from_cron(
         && let Some(name) = withheld_password(&launch, host)
     {
         differences.push(format!(
-            "dblock may treat {name} as its own setting, and hide it from the job; add --pass-credentials"
+            "dblock may treat {name} as one of its own credentials and remove it from the job's \
+             environment; to pass it on to the job, add --pass-credentials"
         ));
     }
 
@@ -219,7 +228,8 @@ fn differences_from_cron(
     {
         let shell = job.shell();
         differences.push(format!(
-            "{program} is {what}, and may need its shell; put the command into {shell} -c '…'"
+            "{program} is {what}, so it may not work unless a shell starts it; wrap the command \
+             in {shell} -c '…'"
         ));
     }
     differences

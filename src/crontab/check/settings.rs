@@ -47,12 +47,13 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
             && may_run_on_each_host(locked, launch.as_ref(), host)
         {
             let mut text =
-                "without --every, the hosts may run this job one after the other".to_owned();
+                "without --every, this job may run several times, on one host after another"
+                    .to_owned();
             // Of two scheduled jobs with one key, only one would run.
             if uses_of_keys[&locked.value("key")] == 1 && !has_any_option(locked, &UNFIT_FOR_EVERY)
             {
                 text += &format!(
-                    "; to run it once, add --every '{}'",
+                    "; to run it only once, add --every '{}'",
                     every_value(job, [&times])
                 );
             }

@@ -26,7 +26,7 @@ fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
     match value.chars().next() {
         // Some crons accept an empty value. In a user's crontab it cannot go unnoticed, because
         // crontab(1) refuses it.
-        None if format == Format::System => Some("write \"\" for an empty value"),
+        None if format == Format::System => Some("use \"\" for an empty value"),
         Some(quote @ ('"' | '\'')) if !ends_at_closing_quote(value, quote) => Some(
             "put the whole value inside one pair of quotes, and put any comment on a line of its own",
         ),

@@ -42,32 +42,47 @@ impl fmt::Display for Doubt {
         match self {
             Self::ProbablyHostLocal(subject) => write!(
                 f,
-                "it seems to manage this host's {subject}, which the other hosts need too"
+                "this job seems to manage this host's {subject}, so the other hosts probably need \
+                 to run it too"
             ),
-            Self::NamesHost => f.write_str("it names its host, so it may differ from host to host"),
+            Self::NamesHost => f.write_str(
+                "the command uses the host's name, so the job may do \
+                something different on each host",
+            ),
             Self::OwnTest => f.write_str(
-                "it has a test of its own, and a host that fails the test would stop the others from running it",
+                "the command checks a condition before running the job; if a host that fails this \
+                 check gets the lock first, the other hosts may skip the job too",
             ),
             Self::TestOfResult => f.write_str(
-                "it tests the result of a program, which may be the job or a host check",
+                "the command tests the result of a program, and dblock cannot tell whether that \
+                 program is the job itself or a host check (a test that decides whether this host \
+                 should run the job)",
             ),
             Self::Dispatcher => f.write_str(
-                "it is a dispatcher, so while a long task runs, the tasks due in the meantime \
-                 would be skipped",
+                "this job is a task dispatcher, so the lock would make it skip any tasks that \
+                 become due while a long task is running",
             ),
             Self::WrittenBy(Marker { program, .. }) => {
-                write!(f, "{program} writes this line, and would undo a conversion")
+                write!(
+                    f,
+                    "this line is managed by {program}, which would overwrite it if dblock \
+                    converted it"
+                )
             }
             Self::DatedRelease => f.write_str(
-                "its path contains a release date, so its key would change with each deployment",
+                "a path in the command contains a release date, so the job's key would change \
+                 with each deployment",
             ),
             Self::EndsIn(filter) => write!(
                 f,
-                "it ends in {filter}, which can exit with 1 although the job has succeeded"
+                "the command ends in {filter}, which can exit with status 1 even if the job \
+                 succeeded"
             ),
             Self::LooksForItself(program) => write!(
                 f,
-                "it looks for a copy of itself with {program}, so it may find dblock and do nothing"
+                "the script uses {program} to check whether it is already running; dblock's \
+                 command line also contains the script's name, so the script may mistake dblock \
+                 for another copy of itself and do nothing"
             ),
         }
     }

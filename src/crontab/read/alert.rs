@@ -34,7 +34,8 @@ pub(in crate::crontab) fn why_mail_reaches_nobody(job: &JobLine<'_>) -> Option<&
         "/dev/null" => Some("MAILTO is /dev/null"),
         list if job.format == Format::Busybox || list.contains('$') => None,
         list if !list.chars().all(is_safe) => Some(
-            "MAILTO has a space or another character that cron refuses (only a comma is allowed between addresses)",
+            "MAILTO contains a space or another character that cron rejects (only a comma is \
+             allowed between addresses)",
         ),
         _ => None,
     }

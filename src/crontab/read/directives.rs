@@ -37,13 +37,15 @@ pub(in crate::crontab) fn options_in_comment(
     let text = job.directive.unwrap_or_default();
     let fail = |what: &str| {
         job.note(format!(
-            "its comment has {what}; write '# dblock: {SKIP}', or options of 'dblock run'"
+            "the comment above this job contains {what}, which is not valid there; '# dblock:' \
+             must be followed by either '{SKIP}' or options for 'dblock run'"
         ))
     };
-    let tokens = shell::tokenize(text).ok_or_else(|| fail("an open quotation"))?;
-    let (options, rest) = parse_run_options(&tokens).map_err(|word| fail(&word.text))?;
+    let tokens = shell::tokenize(text).ok_or_else(|| fail("an unclosed quote"))?;
+    let (options, rest) =
+        parse_run_options(&tokens).map_err(|word| fail(&format!("'{}'", word.text)))?;
     if let Some(word) = rest.first() {
-        return Err(fail(&word.text));
+        return Err(fail(&format!("'{}'", word.text)));
     }
 
     let mut written = Vec::new();

@@ -102,7 +102,7 @@ impl JobLine<'_> {
     pub(in crate::crontab) fn percent_cut_warning(&self) -> Option<LineNote> {
         let what = self.cut?;
         Some(self.note(format!(
-            "cron ends the command at a % within {what}; write \\%"
+            "cron truncates the command at the unescaped % within {what}; escape it as \\%"
         )))
     }
 }
@@ -119,7 +119,7 @@ impl<'a> JobLine<'a> {
         // With a dash, cronie does not log the job.
         let mut rest = content.trim_start_matches([' ', '\t', '\u{feff}', '-']);
         if !rest.starts_with(|c: char| c.is_ascii_digit() || "*@~".contains(c)) {
-            return Err("this is neither a job, a variable nor a comment");
+            return Err("this line is not a job, a variable or a comment");
         }
 
         let field_count = if rest.starts_with('@') { 1 } else { 5 };
@@ -142,7 +142,7 @@ impl<'a> JobLine<'a> {
         let (tokens, cut) = read_command(rest, format)?;
         let end = tokens.last().ok_or("the job has no command")?.span.end;
         if rest.starts_with('*') {
-            return Err("a job has five time fields, but this one has more");
+            return Err("this line has more than five time fields");
         }
 
         let (head, after) = whole.split_at(content.len() - rest.len());
@@ -190,7 +190,10 @@ fn read_command(
     let (command, input) = text.split_at(first_percent(text).unwrap_or(text.len()));
     let Some(tokens) = shell::tokenize(command) else {
         // Such a line works only under BusyBox. Taken whole, it goes on working there.
-        return Ok((shell::tokenize(text).ok_or(unclosed)?, Some("a quotation")));
+        return Ok((
+            shell::tokenize(text).ok_or(unclosed)?,
+            Some("a quoted string or a command substitution"),
+        ));
     };
     let cut = percent_cuts_a_word(command, &tokens, input).then_some("a word");
     Ok((tokens, cut))

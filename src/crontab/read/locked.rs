@@ -166,8 +166,8 @@ impl<'a> LockedCommand<'a> {
             .any(|token| token.is_operator_in(&["|", "|&"]));
         let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
         let mut text = format!(
-            "the {operator} is outside the lock, so it takes effect on every host; put the whole command \
-             into {shell} -c '…' after --"
+            "the {operator} is outside the lock, so it takes effect on every host; wrap the whole \
+             command in {shell} -c '…' and put that after the --"
         );
 
         // Under the lock, a host that fails the check would use up the run.
@@ -176,8 +176,8 @@ impl<'a> LockedCommand<'a> {
             .iter()
             .any(|word| word.is_operator_in(&["&&", "||"]) || word.text == "if");
         if may_have_check {
-            text += ", unless a part of it checks the host (see CHECKS OF THE HOST in \
-                     'man dblock-crontab')";
+            text += ", unless part of the command checks which host it is on (see HOST \
+                CHECKS in 'man dblock-crontab')";
         }
         Some(job.note(text))
     }

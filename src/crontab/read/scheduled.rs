@@ -178,8 +178,9 @@ pub(crate) fn notes_on_undeclarable_jobs(table: &Table<'_>) -> Vec<LineNote> {
         let has_undeclared_job = count_runs_with_every(job.command) > declared_runs;
         if has_undeclared_job && matches!(times_of(job), Ok(Some(_))) {
             notes.push(job.note(
-                "a job is not declared, because dblock cannot tell its --key and --every from the \
-                 line; it will be recorded, with any change of schedule, when it next runs",
+                "a job on this line was not declared in the store, because dblock cannot \
+                 determine its --key and --every values; the job and any change to its schedule \
+                 will be recorded the next time it runs",
             ));
         }
     }

@@ -61,7 +61,7 @@ impl<'a> Table<'a> {
             if whole.contains('\0') {
                 return Err(LineNote::new(
                     line,
-                    "this is not text; save the file as UTF-8",
+                    "this is not a text file (it contains a NUL byte); save the file as UTF-8",
                 ));
             }
 
@@ -82,7 +82,7 @@ impl<'a> Table<'a> {
                     "the entry that this comment belongs to is gone; remove \
                     the comment"
                 }
-                _ => "this comment has no effect; put it above its job",
+                _ => "this comment has no effect, because no job follows it; move it above its job",
             };
             reader.add_warning(line, text);
         }
@@ -148,7 +148,7 @@ impl<'a> TableReader<'a> {
         } else if comments::resembles_directive(comment) {
             self.add_warning(
                 line,
-                "this comment has no effect; begin it with '# dblock:'",
+                "this comment has no effect, because it does not start with '# dblock:'",
             );
         } else {
             self.markers.read_comment(line, comment);
@@ -190,12 +190,14 @@ impl<'a> TableReader<'a> {
 
         let trailing_comment = job.tail.trim_start().strip_prefix('#');
         if trailing_comment.is_some_and(comments::resembles_directive) {
-            let text = "the comment at its end has no effect; put it on a line above the job";
+            let text = "the comment at the end of this line has no effect; put it on a line above \
+                the job";
             self.add_warning(job.line, text);
         }
         // Debian's crontab(1) lists a carriage return in this way.
         if job.command.ends_with("\\r") {
-            let text = "it seems to have a Windows line ending; save the crontab with LF";
+            let text = "this line seems to have a Windows line ending; save the crontab with Unix \
+                (LF) line endings";
             self.add_warning(job.line, text);
         }
 
@@ -241,7 +243,8 @@ fn syntax_errors(lines: &[&str]) -> Vec<LineNote> {
         errors.push(LineNote::new(1, text));
     }
     if let Some(index) = lines.iter().position(|line| line.ends_with("\r\n")) {
-        let text = "cron treats a Windows line ending as text; save the file with LF";
+        let text = "cron treats a Windows line ending as part of the line; save the file with \
+            Unix (LF) line endings";
         errors.push(LineNote::new(index + 1, text));
     }
     if lines.last().is_some_and(|last| !last.ends_with('\n')) {

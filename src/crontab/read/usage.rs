@@ -7,8 +7,9 @@ use super::shell::{ShellToken, may_have_substitution};
 use crate::cli::{self, RunOptions, UnexpandedLine};
 
 /// This message does not quote the word, which may be a secret that was meant for a hook.
-const MISSING_PROGRAM: &str = "a word before -- runs as the job, but is not a program in cron's PATH: \
-     write a value as one word, such as 30m; a switch takes no value, and is on whenever it is given";
+const MISSING_PROGRAM: &str = "a stray word before the -- would be run as the job, but there is \
+    no such program in cron's PATH; check for an option value that contains a space (write 30m, \
+    not 30 min), or a value after a flag that does not take one";
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
 pub(in crate::crontab) fn certain_usage_error(arguments: &[ShellToken]) -> Option<String> {
@@ -57,10 +58,11 @@ pub(in crate::crontab) fn likely_usage_error(
 
     Some(match (error.kind(), error.get(ContextKind::InvalidArg)) {
         (ErrorKind::InvalidValue | ErrorKind::ValueValidation, Some(option)) => {
-            format!("with the crontab's variables, '{option}' has no valid value")
+            format!("after the crontab's variables are expanded, '{option}' has an invalid value")
         }
-        _ => "with the crontab's variables, its arguments are invalid; check their values, and \
-            put double quotes around any variable whose value has spaces"
+        _ => "after the crontab's variables are expanded, the arguments are invalid; check the \
+            values of the variables, and put double quotes around any variable whose value \
+            contains spaces"
             .to_owned(),
     })
 }

@@ -53,8 +53,8 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily send_updates.sh --env temp                      => OneHost nothing in the line
         @daily /usr/sbin/sendmail boss <report                 => OneHost nothing in the line
         @daily /opt/shop/sync                                  => OneHost nothing in the line
-        @daily curl -f db:8008/primary && report               => OneHost stop the others from running it
-        @daily ./check || exit 0; report                       => OneHost stop the others from running it
+        @daily curl -f db:8008/primary && report               => OneHost may skip the job too
+        @daily ./check || exit 0; report                       => OneHost may skip the job too
         @daily journalctl --vacuum-time=7d                     => EveryHost logs
         @daily /usr/bin/php /opt/clearTmp.php                  => EveryHost temporary files
         @daily "/opt/.acme.sh"/acme.sh --cron                  => EveryHost certificates
@@ -68,28 +68,28 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily run-parts /opt/nightly                          => EveryHost cron jobs
         @daily rm -rf /srv/cache/*                             => EveryHost files
         @daily /usr/local/cpanel/bin/dbindex                   => EveryHost system
-        @reboot /opt/warm-up                                   => EveryHost no due times
-        @daily tar cf /b/$(hostname -s).tar /srv               => Unchanged names its host
-        @daily send --as web-1                                 => Unchanged names its host
-        @daily if [ -f is-leader ]; then report; fi            => Unchanged test of its own
-        @daily ip addr | grep -q 192.0.2.7 && report           => Unchanged test of its own
-        @daily /opt/is-primary && report                       => Unchanged test of its own
-        @daily if ! /opt/report; then mail ops; fi             => Unchanged may be the job or a host check
-        @daily /opt/report; [ $? = 0 ] || mail ops             => Unchanged may be the job or a host check
-        @daily pgrep worker || worker                          => Unchanged test of its own
-        @daily cd /srv && [ $(date +\%u) = 7 ] && report       => Unchanged test of its own
+        @reboot /opt/warm-up                                   => EveryHost no scheduled run times
+        @daily tar cf /b/$(hostname -s).tar /srv               => Unchanged uses the host's name
+        @daily send --as web-1                                 => Unchanged uses the host's name
+        @daily if [ -f is-leader ]; then report; fi            => Unchanged checks a condition
+        @daily ip addr | grep -q 192.0.2.7 && report           => Unchanged checks a condition
+        @daily /opt/is-primary && report                       => Unchanged checks a condition
+        @daily if ! /opt/report; then mail ops; fi             => Unchanged is the job itself or a host check
+        @daily /opt/report; [ $? = 0 ] || mail ops             => Unchanged is the job itself or a host check
+        @daily pgrep worker || worker                          => Unchanged checks a condition
+        @daily cd /srv && [ $(date +\%u) = 7 ] && report       => Unchanged checks a condition
         * * * * * cd /srv && php artisan schedule:run          => Unchanged dispatcher
         * * * * * php bin/magento cron:run | grep -v Ran       => Unchanged dispatcher
-        #Ansible: report\n@daily report                        => Unchanged Ansible writes
-        #Ansible: r\n@daily ./check || exit 0; report          => Unchanged stop the others from running it
-        # Puppet Name: r\nA=1\n@daily report                   => Unchanged Puppet writes
-        # Begin Whenever generated tasks\n@daily report        => Unchanged whenever writes
+        #Ansible: report\n@daily report                        => Unchanged managed by Ansible
+        #Ansible: r\n@daily ./check || exit 0; report          => Unchanged may skip the job too
+        # Puppet Name: r\nA=1\n@daily report                   => Unchanged managed by Puppet
+        # Begin Whenever generated tasks\n@daily report        => Unchanged managed by whenever
         # Begin Whenever\n# End Whenever\n@daily report        => OneHost nothing in the line
         #Ansible: off\n#@daily old\n@daily report              => OneHost nothing in the line
         @daily cd /srv/releases/20270105120000 && rake report  => Unchanged release date
         @daily report 2>&1 | grep -v fine >>log                => OneHost ends in grep
-        @daily cd /opt && ./careful.sh                         => OneHost with pgrep
-        @daily bash /opt/wary.sh                               => OneHost with ps
+        @daily cd /opt && ./careful.sh                         => OneHost uses pgrep
+        @daily bash /opt/wary.sh                               => OneHost uses ps
         @daily dblock alert                                    => Unchanged already uses dblock"#;
     for (text, expected) in cases(table) {
         let (placement, reason) = expected.split_once(' ').expect(expected);

@@ -304,15 +304,12 @@ fn names_lines_that_cannot_be_converted() {
         ("0 0 2 * * * job\n", "five time fields"),
         ("61 2 * * * job\n", "minute (0-59)"),
         ("0 2 * * ~ job\n", "random"),
-        ("export A=1 B=2\n", "neither a job"),
+        ("export A=1 B=2\n", "not a job"),
         ("@daily echo 'a\n", "not closed"),
-        ("#\0\n", "not text"),
+        ("#\0\n", "not a text file"),
         ("CRON_TZ=Mars\n@daily job\n", "unknown time zone"),
-        ("# dblock: off\n@daily job\n", "its comment has off"),
-        (
-            "# dblock: --tires 2\n@daily job\n",
-            "its comment has --tires",
-        ),
+        ("# dblock: off\n@daily job\n", "contains 'off'"),
+        ("# dblock: --tires 2\n@daily job\n", "contains '--tires'"),
         ("# dblock: --wait\n@daily job\n", "--wait needs a duration"),
         (&format!("@daily job {}\n", "x".repeat(980)), "this long"),
     ] {
@@ -326,7 +323,7 @@ fn names_lines_that_cannot_be_converted() {
 fn check_finds_each_kind_of_mistake() {
     let table = r#"
         */15 * * * * RUN x                           => differs from the time fields
-        0 2 * * 1-5 RUN x                            => write '0 2 * * 1-5'
+        0 2 * * 1-5 RUN x                            => change it to '0 2 * * 1-5'
         0 * * * * dblock run --every 1d -k k x       => differs from the time fields
         0 2 * * * RUN dump | gzip >backup.gz         => the | is outside
         0 2 * * * RUN export && send                 => the && is outside
@@ -335,11 +332,11 @@ fn check_finds_each_kind_of_mistake() {
         0 2 * * * export_all; RUN send               => the ; is outside
         0 2 * * * RUN a\n0 2 * * * RUN b             => line 1 uses the key k
         0 2 * * * RUN date +%F                       => within a word
-        0 2 * * * echo "50% done"                    => within a quotation
-        PATH=/sbin\n0 2 * * * RUN x                  => does not find dblock
+        0 2 * * * echo "50% done"                    => within a quoted string
+        PATH=/sbin\n0 2 * * * RUN x                  => cannot find dblock
         DBLOCK_PASSWORD_FILE=/p\n0 2 * * * deploy RUN x => deploy cannot read /p
         0 2 * * * dblock run --evry @daily -k k x    => 64: unexpected argument '--evry'
-        0 2 * * * dblock run --every 0 2 * * * -k k x => exit with 64
+        0 2 * * * dblock run --every 0 2 * * * -k k x => exit with status 64
         0 2 * * * dblock run --every @daily x        => --key
         0 2 * * * nice dblock run -k $K --ttl 10x x  => invalid value '10x'
         0 2 * * * sh -c 'dblock run -k k -n -w 1 x'  => cannot be used with

@@ -6,34 +6,34 @@ use super::*;
 fn review_mentions_each_kind_of_doubt() {
     let table = r#"
         0 2 * * * report                                  => has no lock
-        #Ansible: r\n0 2 * * * report                     => let Ansible add dblock
-        # dblock skip\n0 2 * * * RUN x                    => begin it with '# dblock:'
+        #Ansible: r\n0 2 * * * report                     => in your Ansible configuration
+        # dblock skip\n0 2 * * * RUN x                    => does not start with '# dblock:'
         0 2 * * * RUN x # dblock: skip                    => on a line above
         0 2 * * * RUN x\n# dblock: skip                   => above its job
         0 2 * * * RUN x\r                                 => Windows line end
         PATH=/bare\n0 2 * * * cd /srv && /opt/RUN x       => no store
-        # dblock: skpi\n0 2 * * * report                  => its comment has skpi
-        # dblock: skip\n0 2 * * * OLD x                   => it is under the lock
+        # dblock: skpi\n0 2 * * * report                  => contains 'skpi'
+        # dblock: skip\n0 2 * * * OLD x                   => it still runs under the lock
         0 2 * * * OLD logrotate /etc/logrotate.conf       => this host's logs
-        0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => can also mean a failure, put '# dblock: --success-exit 1'
-        0 2 * * * OLD /bin/sh -c '/opt/is-primary && curl u' => a test of its own
-        0 2 * * * OLD /bin/sh -c '/opt/a; [ $? = 0 ] && /opt/b' => a test of its own
+        0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => always harmless for this job, put '# dblock: --success-exit 1'
+        0 2 * * * OLD /bin/sh -c '/opt/is-primary && curl u' => checks a condition
+        0 2 * * * OLD /bin/sh -c '/opt/a; [ $? = 0 ] && /opt/b' => checks a condition
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || mail ops; exit $s' =>
         0 2 * * * OLD /bin/sh -c 'if /opt/a; then logger ok; else mail ops; exit 1; fi' =>
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl u; exit $s' =>
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; rc=$s; [ ${rc} = 0 ] && curl u; rm -f a || s=$?; exit $s' =>
-        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || exit 0; curl -f u; exit $s' => a test of its own
-        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl -f u || s=0; exit $s' => a test of its own
-        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ -f master ] && curl -f u; exit $s' => a test of its own
-        0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u || exit 1; fi' => a test of its own
-        0 2 * * * OLD /bin/sh -c 'cd /srv || exit 1; if ./a; then curl -f u; fi' => a test of its own
-        0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u; else exit 0; fi' => a test of its own
-        0 2 * * * OLD /bin/sh -c '[ -f master ] && sendmail -q' => a test of its own
-        0 2 * * * OLD /bin/sh -c 'if /opt/is-primary; then sendmail -q; fi' => a test of its own
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || exit 0; curl -f u; exit $s' => checks a condition
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl -f u || s=0; exit $s' => checks a condition
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ -f master ] && curl -f u; exit $s' => checks a condition
+        0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u || exit 1; fi' => checks a condition
+        0 2 * * * OLD /bin/sh -c 'cd /srv || exit 1; if ./a; then curl -f u; fi' => checks a condition
+        0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u; else exit 0; fi' => checks a condition
+        0 2 * * * OLD /bin/sh -c '[ -f master ] && sendmail -q' => checks a condition
+        0 2 * * * OLD /bin/sh -c 'if /opt/is-primary; then sendmail -q; fi' => checks a condition
         0 2 * * * OLD php artisan schedule:run            => --leftovers leave
-        0 2 * * * OLD /opt/careful.sh                     => with pgrep
+        0 2 * * * OLD /opt/careful.sh                     => uses pgrep
         PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials
-        SHELL=/bin/bash\n0 2 * * * OLD /opt/bare          => may need its shell
+        SHELL=/bin/bash\n0 2 * * * OLD /opt/bare          => unless a shell starts it
         0 2 * * * dblock run --every '0 2 * * *' --key echo-pw-5a19 -- /bin/sh -c 'echo pw | sudo -S x' => reveals the password
         # dblock: --key k-5a19\n0 2 * * * OLD logrotate x =>
         0 2 * * * RUN logrotate /etc/logrotate.conf       =>
@@ -60,8 +60,8 @@ fn review_mentions_a_variable_that_busybox_keeps_to_itself() {
 #[test]
 fn review_mentions_a_line_of_dblock_that_lacks_its_user() {
     for (line, words) in [
-        ("dblock alert", "the name of a user comes before dblock"),
-        ("/usr/bin/dblock alert", "the name of a user comes before"),
+        ("dblock alert", "a user name is required before"),
+        ("/usr/bin/dblock alert", "a user name is required before"),
         ("root dblock alert", ""),
     ] {
         let text = format!("*/5 * * * * {line}\n");

@@ -144,12 +144,15 @@ fn wrap_jobs(
                 add_notes_on_locked_job(job, &locked, &mut changes);
             }
         } else if is_left_to_its_writer {
-            changes.add_note(job, "left to each host");
+            changes.add_note(job, "not converted, so it runs on each host");
         } else if let Some(times) = times_of(job)? {
             let wrapper = Wrapper::new(job, &times, options, host);
             wrap_job(&wrapper, &mut keys, &mut changes)?;
         } else {
-            changes.add_note(job, "left to each host, because it has no due times");
+            changes.add_note(
+                job,
+                "runs on each host, because it has no scheduled run times",
+            );
         }
     }
     Ok(changes.apply(table))
@@ -164,7 +167,10 @@ fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &LockedCommand<'_>, change
         && job.fields != "@reboot"
         && matches!(times_of(job), Ok(None));
     if is_never_due {
-        let text = format!("its date never occurs{}", advice_to_retire(locked));
+        let text = format!(
+            "this job is scheduled for a date that never occurs{}",
+            advice_to_retire(locked)
+        );
         changes.add_note(job, text);
     }
 }
@@ -174,15 +180,16 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
     if let Some(locked) = LockedCommand::parse(job)
         && skip_comment_removes_lock(job, &locked, mode)
     {
-        let summary = format!("left to each host again{}", advice_to_retire(&locked));
+        let summary = format!("runs on each host again{}", advice_to_retire(&locked));
         changes.set_command(job, unwrapped_command(job, &locked), &summary)?;
     } else if job.is_directive_stray {
         changes.add_note(
             job,
-            "left to each host, because of a comment that may be meant for a removed or commented-out entry",
+            "runs on each host because of the '# dblock: skip' comment above it, which may have \
+             been meant for a removed or commented-out entry",
         );
     } else {
-        changes.add_note(job, "left to each host");
+        changes.add_note(job, "not converted, so it runs on each host");
     }
     Ok(())
 }
@@ -202,8 +209,8 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
     if is_undecided && !keys.is_chosen_by_user(&key) && is_certainly_host_local(job) {
         let text = format!(
-            "left to each host, because it only affects the host that runs it; to run it on one, \
-             put '# dblock: --key {key}' above it"
+            "runs on each host, because it only affects the host that runs it; to run it on only \
+             one host, put '# dblock: --key {key}' above it"
         );
         changes.add_note(job, text);
         return Ok(());
@@ -233,7 +240,10 @@ fn note_on_first_word(
     host: &dyn CronHost,
 ) -> Option<LineNote> {
     if first.file_name() == "flock" {
-        return Some(job.note("its flock is kept, but only locks out other jobs on the same host"));
+        return Some(job.note(
+            "flock stays in the command, but it only locks out other jobs on the \
+            same host",
+        ));
     }
 
     // The crontab may be meant for another machine, which has other users.
@@ -249,7 +259,8 @@ fn note_on_first_word(
     }
 
     Some(job.note(format!(
-        "cron does not find {name} here; if that is a user, add --format system"
+        "cron cannot find a program named {name} on this host; if that is a user name, add \
+         --format system"
     )))
 }
 
@@ -278,7 +289,7 @@ fn align_line(
     let ScheduledLine { job, locked, .. } = line;
     let is_converted = locked.is_converted(job, named);
     let mut wanted = BTreeMap::new();
-    let mut summary = "took its options from its comment".to_owned();
+    let mut summary = "applied the options from the comment above this job".to_owned();
 
     let mut corrected = line.corrected_every(lines_of_job);
     let mut without_zone = None;
@@ -290,7 +301,8 @@ fn align_line(
     if let Some(every) = corrected.as_ref().or(without_zone.as_ref()) {
         summary = format!("--every is now '{every}'");
         if without_zone.is_some() {
-            summary += "; convert all hosts before its next run, or the job may run twice";
+            summary += "; convert the crontab on all hosts before the job's next run, or it may \
+                run twice";
         }
         wanted.insert("every", format!("--every {}", quoted(every)));
     }
@@ -360,7 +372,7 @@ fn verify_options(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
 /// Returns the end of a note on a line that no longer starts its job under its key.
 fn advice_to_retire(locked: &LockedCommand<'_>) -> String {
     let key = quote_for_any_shell(locked.value("key").unwrap_or("KEY"));
-    format!("; once no host uses its key any more, run: dblock retire {key}")
+    format!("; once the job's key is no longer used on any host, run: dblock retire {key}")
 }
 
 fn unwrapped_command(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> String {
@@ -399,7 +411,7 @@ pub(crate) fn undo(table: &Table<'_>) -> Result<EditedCrontab, LineNote> {
                 if !job.is_skipped() && !keys.would_regenerate(key, job, &command) {
                     let option = format!("--key {}", quote(key));
                     changes.comments.insert(job.line, option);
-                    summary += ", and a comment saves it for a later conversion";
+                    summary += ", which is saved in a comment in case you convert the job again";
                 }
                 changes.set_command(job, unwrapped_command(job, &locked), &summary)?;
             }

@@ -77,7 +77,8 @@ impl Keys {
         let name = format!("{prefix}{bare_name}");
         let checksum = self.find_free_checksum(&name, identity).ok_or_else(|| {
             job.note(format!(
-                "too many jobs are called {name}; set a key in a '# dblock:' comment"
+                "too many jobs have a key based on the name {name}; choose a key for this job by \
+                 putting '# dblock: --key KEY' above it"
             ))
         })?;
 

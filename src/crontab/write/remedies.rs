@@ -5,13 +5,15 @@ use crate::crontab::judge::doubts::Doubt;
 
 const ACCEPT_FILTER: &str = "--success-exit 1";
 const ALLOW_OVERLAP: &str = "--leftovers leave";
-const UNSEEN_FAILURES: &str = "dblock then no longer sees its failures";
+const UNSEEN_FAILURES: &str = "dblock will then no longer see the job's failures";
 /// `--install` puts `# dblock: skip` above an entry that it leaves unchanged. If the user edited
 /// the entry but kept the comment, the job would run on every host.
-const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' above it, and convert again";
-const TAKE_OUT_OF_LOCK: &str = "put '# dblock: skip' above it, and convert again";
-pub(in crate::crontab) const CORRECT_TIMES_FIRST: &str =
-    "without dblock it would run every time cron starts it, so correct its time fields first";
+const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' comment above the line, and convert \
+    the crontab again";
+const TAKE_OUT_OF_LOCK: &str = "put '# dblock: skip' above the line, and convert the crontab again";
+pub(in crate::crontab) const CORRECT_TIMES_FIRST: &str = "before you remove dblock from this \
+    line, correct its time fields; otherwise the job will run every time cron starts it, which \
+    may be more often than it runs now";
 
 /// Where a job should run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,17 +53,38 @@ pub(in crate::crontab) fn required_options(doubts: &[Doubt]) -> String {
 /// Returns what the user can do about a doubt. If [`replacement_line`] has a line, this introduces it.
 pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
     match doubt {
-        Doubt::ProbablyHostLocal(_) => "a '# dblock: skip' comment above it lets it run on every host".to_owned(),
-        Doubt::NamesHost => format!("to run it on one host, remove the host name, {CONVERT_AFTER_EDIT}; other hosts may not recognize the name, so give the same answer on each of them"),
-        Doubt::OwnTest => format!("if any host can do the job, let dblock choose the host: remove the host check, {CONVERT_AFTER_EDIT}"),
-        Doubt::TestOfResult => "if that program is the job, lock it by putting '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
-        Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and \
-            lets its runs overlap; {UNSEEN_FAILURES}"),
-        Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
-        Doubt::DatedRelease => "have your deployment write the line below".to_owned(),
-        Doubt::EndsIn(_) => format!("use {ACCEPT_FILTER} to treat that as success; dblock still won't see failures earlier in the pipeline"),
+        Doubt::ProbablyHostLocal(_) => "to let the job run on every host, put a '# dblock: skip' \
+            comment above the line"
+            .to_owned(),
+        Doubt::NamesHost => format!(
+            "to run the job on one host, remove the host name from the command, \
+             {CONVERT_AFTER_EDIT}; make the same choice for this job on every host, because \
+             dblock may not recognize the host name when you convert the crontab there"
+        ),
+        Doubt::OwnTest => format!(
+            "if any host can do the job, let dblock choose the host: remove the host check, \
+             {CONVERT_AFTER_EDIT}"
+        ),
+        Doubt::TestOfResult => "if that program is the job itself, lock it by putting '# dblock: \
+            --key NAME' above the line, replacing any '# dblock: skip' comment"
+            .to_owned(),
+        Doubt::Dispatcher => format!(
+            "the line below starts the dispatcher once a minute on one \
+            host and allows its runs to overlap, but {UNSEEN_FAILURES}"
+        ),
+        Doubt::WrittenBy(marker) => format!(
+            "configure {} to write the line below instead",
+            marker.program
+        ),
+        Doubt::DatedRelease => {
+            "change your deployment process to install the line below instead".to_owned()
+        }
+        Doubt::EndsIn(_) => format!(
+            "use {ACCEPT_FILTER} to treat exit status 1 as success; \
+            dblock still won't see failures earlier in the pipeline"
+        ),
         Doubt::LooksForItself(_) => {
-            "remove that search from the script, since the lock replaces it".to_owned()
+            "remove that check from the script, because the lock makes it unnecessary".to_owned()
         }
     }
 }
@@ -89,10 +112,11 @@ pub(super) fn conversion_warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Opt
     Some(match replacement_line(doubts, wrapper) {
         Some(line) if gravest == Doubt::Dispatcher => {
             format!(
-                "{gravest}; if you don't need dblock to see its failures, on every host write instead: {line}"
+                "{gravest}; if you don't need dblock to see the job's failures, replace the line \
+                 on every host with: {line}"
             )
         }
-        Some(line) => format!("{gravest}; write instead: {line}"),
+        Some(line) => format!("{gravest}; use this line instead: {line}"),
         None => format!("{gravest}; {}", remedy_for_converted_job(gravest)),
     })
 }
@@ -110,8 +134,8 @@ pub(in crate::crontab) fn remedy_for_converted_job(doubt: Doubt) -> String {
     match doubt {
         Doubt::EndsIn(_) => {
             format!(
-                "unless that status can also mean a failure, put '# dblock: {ACCEPT_FILTER}' \
-                 above it, and convert again"
+                "if exit status 1 is always harmless for this job, put '# dblock: \
+                 {ACCEPT_FILTER}' above the line, and convert the crontab again"
             )
         }
         Doubt::LooksForItself(_) => remedy(doubt),
@@ -121,18 +145,25 @@ pub(in crate::crontab) fn remedy_for_converted_job(doubt: Doubt) -> String {
             )
         }
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
-            "have the tool that writes this line add dblock, with a key that you choose".to_owned()
+            "configure the tool that writes this line to run the job through dblock, and choose \
+             the key yourself"
+                .to_owned()
         }
-        Doubt::ProbablyHostLocal(_) => format!("if each host has to run it, {TAKE_OUT_OF_LOCK}"),
+        Doubt::ProbablyHostLocal(_) => format!(
+            "if every host has to run the job, \
+            {TAKE_OUT_OF_LOCK}"
+        ),
         Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult => {
             format!(
-                "if it already picks one host, or if each host has to run it, {TAKE_OUT_OF_LOCK}"
+                "if the command already restricts the job to one host, or if every host has to \
+                 run the job, {TAKE_OUT_OF_LOCK}"
             )
         }
     }
 }
 
 /// The warning for a job whose key has changed. It cannot name the old key, which is the secret.
-pub(in crate::crontab) const CHANGED_KEY_WARNING: &str = "an older dblock, such as 0.2.1, gave this job another key, which shows its password; if \
-     'dblock status' lists that key, the job also runs on each host that still has it; once no host \
-     uses it, run: dblock retire KEY";
+pub(in crate::crontab) const CHANGED_KEY_WARNING: &str = "older versions of dblock, such as \
+    0.2.1, gave this job a different key, which reveals the job's password. The job will run twice \
+    while any host still uses that key. If 'dblock status' lists the old key, convert the crontab on \
+    every host, and then retire the old key with: dblock retire KEY";

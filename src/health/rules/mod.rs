@@ -85,7 +85,7 @@ fn diagnose_silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
 
     let who = user_at_host(&row.claimant);
     let headline = format!(
-        "no renewal from {who} for {}",
+        "the lease held by {who} has not been renewed for {}",
         format_duration(row.time_since_renewal())
     );
     let left = format_duration(row.remaining);
@@ -96,12 +96,15 @@ fn diagnose_silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
 fn diagnose_deadlock(facts: Facts<'_>) -> Option<Diagnosis> {
     let Deadlock { holder, awaits } = facts.deadlock?;
     let headline = format!(
-        "deadlock with \"{awaits}\": the job of {} waits for that key",
+        "deadlock: the job run by {} holds this key and is waiting for \"{awaits}\"",
         user_at_host(&holder.claimant)
     );
 
     let release = suggestions::force_release_remedy(facts, holder);
-    let effect = format!("{}; freeing one key ends the deadlock", release.effect);
+    let effect = format!(
+        "{}; freeing one of the keys ends the deadlock",
+        release.effect
+    );
     Some(
         Diagnosis::with_command_step(DiagnosisKind::Stuck, &headline, &release.command)
             .with_effect(&effect),
@@ -119,10 +122,10 @@ fn diagnose_stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         user_at_host(who)
     );
     if let Some(usual) = facts.usual_duration() {
-        headline += &format!(", usually {}", format_duration(usual));
+        headline += &format!("; it usually takes {}", format_duration(usual));
     }
     let step = format!(
-        "check its progress in its log, or with 'pstree -ap {}' on {}",
+        "look for progress in the log, or run 'pstree -ap {}' on {}",
         who.pid, who.host
     );
 
@@ -133,7 +136,7 @@ fn diagnose_stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         Some(_) => "a --timeout and a --grace that allow",
         None => "a --timeout that allows",
     };
-    let allow = NextStep::Sentence(format!("give the job {limits} for such runs"));
+    let allow = NextStep::Sentence(format!("set {limits} for runs this long"));
 
     let has_time_left = remaining_time_limit(row).is_some()
         || facts
@@ -163,7 +166,7 @@ fn diagnose_blocked(facts: Facts<'_>) -> Option<Diagnosis> {
 
     let held = format_duration(row.held);
     let note = note_suffix(&row.claimant);
-    let headline = format!("overdue for {late}, {how} for {held}{note}");
+    let headline = format!("overdue for {late}; the key has been {how} for {held}{note}");
     let step = format!(
         "ask {} whether the job may run",
         user_at_host(&row.claimant)
@@ -206,7 +209,7 @@ fn diagnose_stopped_with_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     let mismatch = diagnose_confirmed_mismatch(facts)?;
     let mut diagnosis = diagnose_not_tried(facts).or_else(|| diagnose_late(facts))?;
     diagnosis.headline = format!(
-        "it has stopped: {}; it also has a MISMATCH: {}",
+        "the job has stopped running: {}; it also has a MISMATCH: {}",
         diagnosis.headline, mismatch.headline
     );
     Some(diagnosis.with_follow_up(FollowUp::new("also", "also", mismatch.step)))
@@ -254,15 +257,15 @@ fn diagnose_not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     // A start that does not reach the store leaves no trace.
     let since = facts.format_time(tried_at.unwrap_or(schedule.job.done_or_created_at()));
     let headline =
-        format!("no host has tried to run it since {since}, or none has reached the store");
+        format!("no host has tried to run it since {since}, or no attempt has reached the store");
     let step = match last_host(facts, schedule) {
-        Some(host) => format!("check that cron is running on {host}, which ran it last"),
-        None => "check that cron is running on its hosts".to_owned(),
+        Some(host) => format!("check that cron is running on {host}, where the job last ran"),
+        None => "check that cron is running on the job's hosts".to_owned(),
     };
     let mut diagnosis = Diagnosis::new(DiagnosisKind::NotTried, &headline, &step);
 
     if schedule.advice().was_started_late() {
-        let advice = "if it always starts late, add --grace".to_owned();
+        let advice = "if the job always starts late, add --grace".to_owned();
         diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(
             advice,
             facts.host_without_grace_support(),
@@ -276,8 +279,8 @@ fn diagnose_not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     let declare = facts.suggester.command("crontab --declare");
     let of_a_user = NextStep::Command(format!("crontab -l | {declare}"));
     let of_a_file = NextStep::Command(format!("{declare} /etc/cron.d/FILE"));
-    let moved = FollowUp::new("if moved", "if its time was edited", of_a_user);
-    let moved_in_file = FollowUp::new("or", "or, for a file", of_a_file);
+    let moved = FollowUp::new("if moved", "if its schedule was changed", of_a_user);
+    let moved_in_file = FollowUp::new("or", "or, for a crontab file", of_a_file);
     let gone = FollowUp::new("if gone", "if it was renamed or removed", retire);
     Some(
         diagnosis
@@ -328,11 +331,12 @@ fn diagnose_failing(facts: Facts<'_>) -> Option<Diagnosis> {
         && let Some(host) = schedule.job.preferred_host_that_failed()
     {
         diagnosis.headline += &format!(
-            "; {} is preferred, so it gets the next run too",
+            "; {} is the preferred host, so it will get the next run too",
             sanitize(host)
         );
         let task = NextStep::Sentence(format!("see \"One host is broken\" in {}", guide!("tasks")));
-        diagnosis = diagnosis.with_follow_up(FollowUp::new("or", "if it fails only there", task));
+        diagnosis =
+            diagnosis.with_follow_up(FollowUp::new("or", "if it fails only on that host", task));
     }
     Some(diagnosis)
 }
@@ -368,8 +372,11 @@ fn diagnose_failing_by_history(
             format!("the last run was interrupted at {since} on {host} ({how})")
         }
         1 => format!("the last run failed at {since} on {host} ({how})"),
-        RUNS_JUDGED.. => format!("failed {RUNS_JUDGED} times or more, last on {host} ({how})"),
-        count => format!("failed {count} times since {since}, last on {host} ({how})"),
+        RUNS_JUDGED.. => format!(
+            "failed at least {RUNS_JUDGED} times, most recently on {host} \
+            ({how})"
+        ),
+        count => format!("failed {count} times since {since}, most recently on {host} ({how})"),
     };
 
     let rerun = if past.was_interrupted() {
@@ -405,14 +412,18 @@ fn diagnose_stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Dia
     };
 
     let host = &last_run.claimant.host;
-    let headline = format!("since {since}, {stopped}{failed}, last on {host}");
+    let headline = format!("since {since}, {stopped}{failed}; the last run was on {host}");
     let step = match last_run.revoker() {
-        Some(operator) => format!("ask {operator}, who stopped the last run with force-release"),
-        None => "if nobody meant to stop it, check whether its caller has a timeout".to_owned(),
+        Some(operator) => {
+            format!("ask {operator} why they stopped the last run with force-release")
+        }
+        None => "if nobody meant to stop the job, check whether the program that starts it has a \
+            timeout"
+            .to_owned(),
     };
 
     let resolve = NextStep::Command(suggestions::resolve_command(facts));
-    let dismiss = FollowUp::new("dismiss", "if it need not run again", resolve);
+    let dismiss = FollowUp::new("dismiss", "if it does not need to run again", resolve);
     Diagnosis::new(DiagnosisKind::Failing, &headline, &step)
         .with_follow_up(dismiss)
         .warning_if(true)
@@ -474,14 +485,14 @@ fn diagnose_late(facts: Facts<'_>) -> Option<Diagnosis> {
         format_duration(schedule.job.overdue_by()?)
     );
     if let Some(row) = facts.blocking_row() {
-        headline += &format!(", {}", describe_obstacle(row));
+        headline += &format!("; the key is {}", describe_obstacle(row));
     } else if let Some(at) = facts.past.refused_at {
-        headline += &format!(", the key was busy at {}", facts.format_time(at));
+        headline += &format!("; the key was busy at {}", facts.format_time(at));
     } else if let Some((host, at)) = schedule.advice().last_start()
         && at >= schedule.job.first_open_due_time()
     {
         headline += &format!(
-            ", {host} started it at {}, but no result was recorded",
+            "; {host} started it at {}, but no result was recorded",
             facts.format_time(at)
         );
     }
@@ -507,7 +518,7 @@ pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
 
 pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
     let times = format_missed_times(missed, facts.now);
-    let headline = format!("it is working again, but had no success {times}");
+    let headline = format!("it is working again, but had no successful run {times}");
 
     let begun_on = facts
         .schedule

@@ -280,23 +280,23 @@ fn a_miss_is_shown_for_a_week_or_two_intervals_whichever_is_longer() {
 fn each_trouble_has_its_word_and_its_step() {
     let table = "\
         ok 5d, ok 4d, ok 3d, held 2d, waiter
-            STUCK: held for 2d by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 is next in line); if it is only slow: give the job a --timeout that allows for such runs)
+            STUCK: held for 2d by deploy@web-2; it usually takes 50m
+            look for progress in the log, or run 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 is next in line); if it is only slow: set a --timeout that allows for runs this long)
         daily, ok 3d, no-history, held 2d, blocked, waiter
-            STUCK: held for 2d by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give the job a --timeout and a --grace that allow for such runs)
+            STUCK: held for 2d by deploy@web-2; it usually takes 50m
+            look for progress in the log, or run 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: set a --timeout and a --grace that allow for runs this long)
         ok 5d, ok 4d, ok 3d, slot 3h
-            STUCK: held for 3h by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give the job a --timeout that allows for such runs)
+            STUCK: held for 3h by deploy@web-2; it usually takes 50m
+            look for progress in the log, or run 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: set a --timeout that allows for runs this long)
         ok 5d, long 4d, ok 3d, ok 2d, held 13h
-            STUCK: held for 13h by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give the job a --timeout that allows for such runs)
+            STUCK: held for 13h by deploy@web-2; it usually takes 50m
+            look for progress in the log, or run 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: set a --timeout that allows for runs this long)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
-            start the job again (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)
+            start the job again (as deploy on a host that is up; if it does not need to run again: dblock resolve k --reason TEXT)
         ok 1d, expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; if it does not need to run again: dblock resolve k --reason TEXT)
         expired 3h, waiter
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             wait: db-1 is next in line
@@ -304,14 +304,14 @@ fn each_trouble_has_its_word_and_its_step() {
             HOST DIED: started at <5h> by deploy@web-2, which then died or could not reach the store
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; first export any variables that the job needs)
         cron, ok 29h
-            NOT TRIED: no host has tried to run it since <29h>, or none has reached the store
-            check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; or, for a file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
+            NOT TRIED: no host has tried to run it since <29h>, or no attempt has reached the store
+            check that cron is running on web-2, where the job last ran (if its schedule was changed: crontab -l | dblock crontab --declare; or, for a crontab file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
         cron, ok 53h, failed 29h, no-history
-            NOT TRIED: no host has tried to run it since <29h>, or none has reached the store
-            check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; or, for a file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
+            NOT TRIED: no host has tried to run it since <29h>, or no attempt has reached the store
+            check that cron is running on web-2, where the job last ran (if its schedule was changed: crontab -l | dblock crontab --declare; or, for a crontab file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
         ok 3h, failed 2h, failed 1h
-            FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; if it need not run again: dblock resolve k --reason TEXT)
+            FAILING: failed 2 times since <2h>, most recently on web-2 (exit 3)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; if it does not need to run again: dblock resolve k --reason TEXT)
         cron, ok 29h, unnoted, failed 5h
             FAILING: the last run failed at <5h> on web-2 (exit 3)
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first export any variables that the job needs)
@@ -319,34 +319,34 @@ fn each_trouble_has_its_word_and_its_step() {
             FAILING: the last run failed at <5h> on web-2 (exit 3)
             run its crontab line by hand (once the cause is fixed)
         failed 2h, failed 1h, held 1m
-            FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
+            FAILING: failed 2 times since <2h>, most recently on web-2 (exit 3)
             wait: web-2 is running it now
         stopped 2h, stopped 1h
-            FAILING: since <2h>, 2 runs were stopped before they finished, last on web-2
-            if nobody meant to stop it, check whether its caller has a timeout (if it need not run again: dblock resolve k --reason TEXT)
+            FAILING: since <2h>, 2 runs were stopped before they finished; the last run was on web-2
+            if nobody meant to stop the job, check whether the program that starts it has a timeout (if it does not need to run again: dblock resolve k --reason TEXT)
         failed 2h, stopped 1h
-            FAILING: since <2h>, 1 run was stopped before it finished, and 1 failed, last on web-2
-            if nobody meant to stop it, check whether its caller has a timeout (if it need not run again: dblock resolve k --reason TEXT)
+            FAILING: since <2h>, 1 run was stopped before it finished, and 1 failed; the last run was on web-2
+            if nobody meant to stop the job, check whether the program that starts it has a timeout (if it does not need to run again: dblock resolve k --reason TEXT)
         cron, ok 29h, stopped 5h
             FAILING: the last run was interrupted at <5h> on web-2 (exit 3)
             cd /srv && dblock run --key k --every 'CRON_TZ=UTC 0 2 * * *' --trigger manual -- ./job.sh (as deploy on web-2; first export any variables that the job needs)
         daily, ok 3d, blocked 60h
-            BLOCKED: overdue for 2d, blocked for 2d 12h
+            BLOCKED: overdue for 2d; the key has been blocked for 2d 12h
             ask deploy@web-2 whether the job may run
         daily, ok 3d, hand 60h
-            BLOCKED: overdue for 2d, held with 'dblock acquire' for 2d 12h
+            BLOCKED: overdue for 2d; the key has been held with 'dblock acquire' for 2d 12h
             ask deploy@web-2 whether the job may run
         daily, ok 3d, held 1m
-            LATE: overdue for 2d, held by web-2 for 1m
+            LATE: overdue for 2d; the key is held by web-2, which acquired it 1m ago
             wait: web-2 is running it now
         daily, ok 3d, revoked 2d
-            LATE: overdue for 2d, held by web-2 for 2d
-            wait: web-2 must stop within 24s
+            LATE: overdue for 2d; the key is held by web-2, which acquired it 2d ago
+            wait: the job on web-2 must stop within 24s
         daily, ok 3d, refused 2h
-            LATE: overdue for 2d, the key was busy at <2h>
+            LATE: overdue for 2d; the key was busy at <2h>
             cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh (as deploy on web-2; first export any variables that the job needs)
         silent 1h
-            LATE: no renewal from deploy@web-2 for 21s
+            LATE: the lease held by deploy@web-2 has not been renewed for 21s
             wait: the lease expires in 9s unless it is renewed";
     let lines: Vec<_> = table.lines().map(str::trim).collect();
     for case in lines.chunks(3) {
@@ -466,8 +466,8 @@ fn after_forced_releases_the_advice_names_the_operator() {
         });
         assert_eq!(
             advice,
-            "ask ops@db-1, who stopped the last run with force-release \
-             (if it need not run again: dblock resolve k --reason TEXT)"
+            "ask ops@db-1 why they stopped the last run with force-release \
+             (if it does not need to run again: dblock resolve k --reason TEXT)"
         );
     }
 }

@@ -120,7 +120,7 @@ impl Guard {
                 return Ok(());
             }
         }
-        Err(io::Error::other("it did not start in time"))
+        Err(io::Error::other("timed out waiting for it to become ready"))
     }
 
     /// Starts the job. The guard kills it at `deadline`, unless it receives a later

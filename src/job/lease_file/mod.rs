@@ -265,7 +265,8 @@ impl LeaseFileLocation {
     #[must_use]
     pub(crate) fn read(&self, owner: &Owner) -> LeaseReading {
         if Namespaces::own() != self.namespaces {
-            let why = "it is in another pid or time namespace, or /proc is not mounted";
+            let why = "the file belongs to a process in another pid or time namespace, or /proc \
+                is not mounted";
             return LeaseReading::Unreadable(why.to_owned());
         }
 

@@ -405,7 +405,7 @@ impl HeldLease {
             }
             LeasePhase::Releasing(releasing) if now >= releasing.give_up => {
                 let error = releasing.last_error.take().unwrap_or_else(|| {
-                    StoreError::Unavailable("the database does not answer".to_owned())
+                    StoreError::Unavailable("the database is not responding".to_owned())
                 });
                 self.abandon_release(error);
                 None

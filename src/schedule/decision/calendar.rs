@@ -234,7 +234,11 @@ fn parse_line(fields: &[&str]) -> Result<Cron, String> {
         [name] if name.starts_with('@') => false,
         // The two day fields are ORed only if neither starts with `*` (crontab(5)).
         [_, _, day, _, weekday] => day.starts_with('*') || weekday.starts_with('*'),
-        _ => return Err("a crontab line has five time fields, such as '0 2 * * 1-5'".to_owned()),
+        _ => {
+            return Err(
+                "expected the five time fields of a crontab line, such as '0 2 * * 1-5'".to_owned(),
+            );
+        }
     };
 
     let parser = CronParser::builder()

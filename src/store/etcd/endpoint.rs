@@ -24,7 +24,9 @@ const URL: UrlSyntax = UrlSyntax {
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     let found = URL.read(rest)?;
     if found.iter().any(|(field, _)| *field == Field::Database) {
-        Err(UrlError::new("etcd has no databases: remove the path"))
+        Err(UrlError::new(
+            "etcd has no databases: remove the path from the URL",
+        ))
     } else {
         Ok(found)
     }

@@ -11,11 +11,11 @@ use crate::store::phrases::SET_PASSWORD;
 use crate::store::tls;
 
 /// Advice for an unhealthy cluster.
-const HEALTH_ADVICE: &str = "check 'etcdctl endpoint health --cluster'";
+const HEALTH_ADVICE: &str = "check the cluster with 'etcdctl endpoint health --cluster'";
 
 /// Advice for a port without the gateway.
-const PORT_ADVICE: &str =
-    "use the client port (2379), or the port in --listen-client-http-urls if that option is set";
+const PORT_ADVICE: &str = "use the client port (2379), or the port in etcd's --listen-client-http-urls option if that \
+     is set";
 
 /// How many characters of an unknown reason are quoted.
 const MAX_QUOTED_CHARS: usize = 120;
@@ -90,15 +90,15 @@ impl GatewayError {
 /// Returns the error for a connection that broke during the login.
 pub(super) fn login_failure(server: &Server, error: &io::Error) -> ConnectFailure {
     let scheme = if server.tls.is_required() {
-        "if it has no TLS, write etcd:// in place of etcds://"
+        "if the server does not use TLS, change etcds:// to etcd:// in the URL"
     } else {
-        "if the server requires TLS, write etcds:// instead of etcd://"
+        "if the server requires TLS, change etcd:// to etcds:// in the URL"
     };
 
     let cause = FailureKind::from_io_error(error);
     let error = match error.kind() {
         UnexpectedEof | ConnectionReset => Unreachable(format!(
-            "{server} closes connections without an answer: {scheme}; otherwise {PORT_ADVICE}"
+            "{server} closed the connection without responding; {scheme}. Otherwise, {PORT_ADVICE}"
         )),
         InvalidData if tls::explain(error).is_none() => Unreachable(not_etcd_message(server)),
         _ => net::login_error(server, error),
@@ -127,35 +127,37 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
 
     match refusal.code {
         UNAUTHENTICATED => no_login(
-            "it rejected a token that it had just issued; give all members the same --auth-token",
+            "the server rejected a token that it had just issued; start all members of the \
+             cluster with the same --auth-token setting",
         ),
         INVALID if says("authentication failed") => {
-            no_login("the user or the password is wrong; check 'dblock config show'")
+            no_login("the user name or password is wrong; check 'dblock config show'")
         }
         INVALID if says("user name") => no_login(&format!(
-            "it requires an account; add a user to the URL, and {SET_PASSWORD}"
+            "the server requires authentication; add a user name to the URL, and {SET_PASSWORD}"
         )),
         FORBIDDEN => denied(
-            "denies access: grant the account a role that may read and write keys with the prefix \
-             dblock/",
+            "denied access: grant the account a role with read and write permission on the key \
+             prefix dblock/",
         ),
-        INVALID if says("too many operations") => {
-            denied("allows too few operations in a transaction: raise --max-txn-ops to 128")
-        }
+        INVALID if says("too many operations") => denied(
+            "allows too few operations in a transaction: raise etcd's --max-txn-ops option \
+                to 128",
+        ),
         _ if refusal.status == 404 && !says("etcdserver") => denied(
-            "does not answer under /v3/: use the client port (2379) of etcd 3.4 or newer, and \
-             don't start it with --enable-grpc-gateway=false",
+            "does not serve the /v3/ API: use the client port (2379) of etcd 3.4 or newer, and \
+             make sure etcd is not started with --enable-grpc-gateway=false",
         ),
         0 if says("CommonName") => denied(
-            "has authentication enabled, so its gateway refuses a client certificate with a \
-             common name: set ssl-cert to one that has none",
+            "has authentication enabled, so its gateway refuses client certificates that have a \
+             common name (CN): set ssl-cert to a certificate without a CN",
         ),
         0 if says("HTTPS") => Unreachable(format!(
-            "{server} requires TLS: write etcds:// instead of etcd://"
+            "{server} requires TLS: change etcd:// to etcds:// in the URL"
         )),
         0 => Unavailable(format!(
-            "{server} returned HTTP {}; this doesn't look like etcd: check the proxy if there is \
-             one, or {PORT_ADVICE}",
+            "{server} returned HTTP {}; this doesn't look like etcd. If you connect through a \
+             proxy, check the proxy. Otherwise, {PORT_ADVICE}",
             refusal.status
         )),
         EXHAUSTED if says("space exceeded") => transient(
@@ -173,7 +175,7 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
 
 /// Returns the text for a refusal that only the server's administrator can fix.
 fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
-    let slow = "got no answer from its cluster in time";
+    let slow = "timed out waiting for the rest of the cluster";
     let replace = "replace the member that 'etcdctl alarm list' shows";
     let known = [
         ("timed out", slow, HEALTH_ADVICE),
@@ -184,7 +186,11 @@ fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
             "is lagging behind its cluster",
             HEALTH_ADVICE,
         ),
-        ("learner", "is a learner", "name voting members in the URL"),
+        (
+            "learner",
+            "is a learner",
+            "list only voting members in the URL",
+        ),
         ("corrupt", "has corrupt data", replace),
     ];
     if let Some((_, what, advice)) = known
@@ -200,9 +206,7 @@ fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
         .chars()
         .take(MAX_QUOTED_CHARS)
         .collect();
-    format!(
-        "{server} refused a request with the reason {reason:?}: see its log, and {HEALTH_ADVICE}"
-    )
+    format!("{server} refused a request ({reason:?}): see the server's log, and {HEALTH_ADVICE}")
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ fn status_findings(status: &Body) -> Vec<Finding> {
              to keep it from filling up again, start it with --auto-compaction-retention=1h",
         )
     } else {
-        Finding::fine("space", "no alarm")
+        Finding::fine("space", "the NOSPACE alarm is not active")
     };
     vec![Finding::fine("version", status.version.as_str()), space]
 }

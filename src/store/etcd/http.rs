@@ -98,7 +98,7 @@ fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result
 }
 
 fn invalid_response(_: Error) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "its response is not HTTP")
+    io::Error::new(io::ErrorKind::InvalidData, "the response is not valid HTTP")
 }
 
 /// Reads more. Returns whether there was any.

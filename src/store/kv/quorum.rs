@@ -495,7 +495,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
         if extended < self.agreeing_answers_needed(&self.require_majority(renewed)?) {
             return Ok(Renewed::Lost(majority_rows(others, 1)));
         }
-        let text = "too few servers have extended the lease: see 'dblock doctor'";
+        let text = "too few servers renewed the lease: run 'dblock doctor'";
         Err(Unavailable(text.to_owned()))
     }
 
@@ -529,7 +529,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
-        let silent = || Unreachable("the server has not answered".to_owned());
+        let silent = || Unreachable("the server did not respond".to_owned());
         let answers = self
             .ask_majority(|server| server.peek(key, deadline).ok_or_else(silent))
             .ok()?;
@@ -633,7 +633,7 @@ impl<C: KvBackend> Records for Quorum<C> {
         let missed = all - reached.len();
         self.advice = if missed > 0 {
             Some(format!(
-                "{missed} of {all} servers did not answer, and may bring \"{key}\" back; retire it \
+                "{missed} of {all} servers did not respond, so \"{key}\" may reappear; retire it \
                  again when all servers are up"
             ))
         } else {
@@ -662,11 +662,11 @@ impl<C: KvBackend> Admin for Quorum<C> {
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let answers = self.ask_majority(|server| server.examine())?;
-        let summary = format!("{} of {} answer", answers.len(), self.servers.len());
+        let summary = format!("{} of {} are responding", answers.len(), self.servers.len());
         let servers = Finding::fine("servers", summary).warn_if(
             answers.len() < self.servers.len(),
             "if more servers fail, no lock can be granted or renewed",
-            "start the other servers, or correct the URL",
+            "start the servers that are down, or correct the URL",
         );
 
         // Keep the worst finding of each check.
@@ -681,8 +681,8 @@ impl<C: KvBackend> Admin for Quorum<C> {
             .iter_mut()
             .filter(|finding| finding.check == PERSISTENCE_CHECK)
         {
-            finding.why = "if the servers restart, even one at a time, they forget blocks and which \
-                           jobs have run, so that a job may run again";
+            finding.why = "if the servers restart, even one at a time, they forget which keys are \
+                blocked and which jobs have run, so a job may run again";
             finding.remedy = "set appendonly to yes on every server".into();
         }
 

@@ -137,7 +137,8 @@ impl<C: KvBackend> KvStore<C> {
             }
         }
 
-        let text = format!("other clients keep changing \"{key}\"");
+        let text =
+            format!("cannot update the key \"{key}\", because other clients keep changing it");
         Err(StoreError::Transient(text))
     }
 
@@ -299,7 +300,7 @@ impl<C: KvBackend> KvStore<C> {
             let last = all.last().map(|snapshot| &snapshot.key);
             let more = self.cells.list(last, KEYS_PER_PAGE)?;
             if more.first().is_some_and(|next| Some(&next.key) <= last) {
-                let text = "the server keeps listing the same keys";
+                let text = "cannot list all keys, because the server keeps returning the same ones";
                 return Err(StoreError::Unavailable(text.to_owned()));
             }
 
@@ -325,8 +326,8 @@ fn refuse_while_closed(snapshot: &Snapshot, request: &Request) -> (Acquired, Vec
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
 pub(super) fn settling_holder(snapshot: &Snapshot) -> Option<Holder> {
-    let why = "the server has just started or may have lost data, so any leases it may have \
-               forgotten must expire first";
+    let why = "the server has just started or may have lost data, so dblock must wait for any \
+        lost leases to expire";
     let claimant = Claimant {
         host: "the server".to_owned(),
         user: "dblock".to_owned(),

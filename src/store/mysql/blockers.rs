@@ -36,7 +36,7 @@ const MARIADB: LockViews = LockViews {
         WHERE m.lock_mode LIKE 'MDL_BACKUP_FTWRL_' OR m.table_schema=DATABASE() \
         AND m.table_name LIKE 'dblock\\_%' AND m.lock_mode IN ('MDL_EXCLUSIVE',\
         'MDL_SHARED_NO_WRITE','MDL_SHARED_NO_READ_WRITE','MDL_SHARED_READ_ONLY')",
-    tables_need: "the plugin metadata_lock_info (INSTALL SONAME 'metadata_lock_info')",
+    tables_need: "the metadata_lock_info plugin (INSTALL SONAME 'metadata_lock_info')",
 };
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
@@ -68,7 +68,10 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
     }
 
     if lines.is_empty() && !lacking.is_empty() {
-        let text = format!("to see them, the account needs {}", lacking.join(" and "));
+        let text = format!(
+            "dblock cannot detect such sessions without {}",
+            lacking.join(" and ")
+        );
         return Err(StoreError::Denied(text));
     }
     Ok(lines)
@@ -77,5 +80,5 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
 fn describe(row: &TextRow) -> String {
     let [thread, user, host, seconds, statement] =
         std::array::from_fn(|column| quote(row.at(column).unwrap_or("?")));
-    format!("thread {thread} of {user}@{host}, for {seconds} s: {statement}")
+    format!("thread {thread} of {user}@{host} (running for {seconds}s): {statement}")
 }

@@ -36,8 +36,11 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
     use ErrorClass::{Again, Denied, Held, ReadOnly, Schema, Unknown};
     let again = Again.with_advice("try again");
     let read_only = ReadOnly.with_advice("list the primary in the URL");
-    let denied = Denied.with_advice("ask its administrator");
-    let schema = Schema.with_advice("compare with 'dblock init --print-sql'");
+    let denied = Denied.with_advice("contact the server's administrator");
+    let schema = Schema.with_advice(
+        "compare the tables with the output of 'dblock init \
+        --print-sql'",
+    );
     match code {
         1020 | 3101 => again, // a conflict under snapshot isolation, or at the commit
         1213 | 3058 | 3572 => again, // deadlocks, NOWAIT
@@ -48,17 +51,19 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         // A server that refuses user-level locks is healthy, and waiters do without them:
         // ER_UNKNOWN_ERROR (Percona), ER_NOT_SUPPORTED_YET, ER_SP_DOES_NOT_EXIST.
         1105 | 1235 | 1305 if message.contains("_LOCK") => again,
-        1040 => {
-            Again.with_advice("raise max_connections, or find out which clients are using them")
-        }
+        1040 => Again.with_advice(
+            "raise max_connections, or find out which clients are using up the \
+                connections",
+        ),
         1203 | 1226 => Again.with_advice("raise the account's limits with ALTER USER"),
         1205 => Held.with_advice(
-            "something is locking dblock's tables, such as a backup, or perhaps the job itself: \
-             run 'dblock doctor'",
+            "something has locked dblock's tables, perhaps a backup or the job itself: run \
+             'dblock doctor'",
         ),
         1123 if message.contains("group_replication") => Held.with_advice(
-            "this member of a replication group is not online: list all members in the URL. If \
-             the group was stopped on purpose, run UNINSTALL PLUGIN group_replication",
+            "this server is not online in its replication group: add all of the group's members \
+             to the URL, so that dblock can use another one. If the group was stopped on purpose, \
+             run UNINSTALL PLUGIN group_replication",
         ),
 
         1792 | 1836 => read_only,
@@ -71,16 +76,20 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
 
         1290 | 1231 => denied, // another option; a check in the session's settings
         1045 => Denied.with_advice(phrases::SET_PASSWORD_OR_FILE),
-        1044 | 1142 | 1143 | 1227 | 1370 => Denied
-            .with_advice("check the URL, or have an administrator apply 'dblock init --print-sql'"),
+        1044 | 1142 | 1143 | 1227 | 1370 => Denied.with_advice(
+            "check the URL, or have an administrator run the SQL from 'dblock init \
+                --print-sql'",
+        ),
         1046 | 1049 | 1059 | 1102 => {
-            Denied.with_advice("check the name of the database in the URL, or create it")
+            Denied.with_advice("check the database name in the URL, or create the database")
         }
-        1071 | 1709 => Denied
-            .with_advice("the keys need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k or more"),
+        1071 | 1709 => Denied.with_advice(
+            "dblock's indexes need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k \
+                or more",
+        ),
         1129 => Denied.with_advice("unblock this host with 'mysqladmin flush-hosts'"),
         1130 => Denied.with_advice("create an account that may log in from this host"),
-        1251 => Denied.with_advice("give the account another authentication plugin"),
+        1251 => Denied.with_advice("switch the account to another authentication plugin"),
         // To hide that an account does not exist, MySQL 8.4 may name a plugin that it has not loaded.
         1524 => Denied.with_advice(
             "check the user name; if it is right, switch the account to \
@@ -101,7 +110,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
 
         1146 => Schema.with_advice(phrases::CREATE_WITH_INIT),
         1054 => Schema.with_advice(phrases::RUN_INIT),
-        1064 => Schema.with_advice("dblock needs MySQL 5.7, MariaDB 10.5 or newer"),
+        1064 => Schema.with_advice("dblock needs at least MySQL 5.7 or MariaDB 10.5"),
         1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column
         // Somebody has added a unique key, a foreign key or a CHECK.
         1062 | 1451 | 1452 | 3819 | 4025 => schema,
@@ -109,12 +118,14 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         3098 => schema,               // the table does not suit Group Replication
 
         _ if means_full_disk(code) => Unknown.with_advice("free some space on the server's disk"),
-        1047 => Unknown
-            .with_advice("the node is not in sync with its cluster: list all nodes in the URL"),
-        1053 => Unknown.with_advice("try again when it is back"),
+        1047 => Unknown.with_advice(
+            "the node is not in sync with its cluster: add all nodes to the URL, so \
+                that dblock can use another one",
+        ),
+        1053 => Unknown.with_advice("try again when the server is back up"),
         // Such as a killed statement (1317, 1927, 1969, 3024), a failed commit (1180), and a
         // proxy's own errors (9001).
-        _ => Unknown.with_advice("see its error log"),
+        _ => Unknown.with_advice("see the server's error log"),
     }
 }
 

@@ -55,7 +55,9 @@ impl Database {
         let locks_row = match fields.get(Field::Lock) {
             None => false,
             Some("row") => true,
-            Some(_) => return Err(fields.invalid_value(Field::Lock, &"must be 'row', if set")),
+            Some(_) => {
+                return Err(fields.invalid_value(Field::Lock, &"the only valid value is 'row'"));
+            }
         };
 
         let is_localhost =

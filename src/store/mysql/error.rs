@@ -72,8 +72,11 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
 
     let why = match cause.kind() {
         _ if is_timeout(cause) => return net::connection_lost(server, cause),
-        ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe | ErrorKind::Other => "it was closed",
-        ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => "it was reset",
+        ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe | ErrorKind::Other => {
+            "connection closed \
+            unexpectedly"
+        }
+        ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => "connection reset by peer",
         ErrorKind::InvalidData => "TLS failed",
         _ => "the network failed",
     };
@@ -94,17 +97,18 @@ fn classify_server_error(sent: &MySqlError, server: &Server) -> StoreError {
         (ErrorClass::ReadOnly, _) => ReadOnly(says("is read-only")),
         (ErrorClass::Denied, _) if text.contains(PRESET_CLOCK) => Denied(format!(
             "{server} is a Galera node, and something (such as init_connect or a proxy) overrides \
-             the time in each session, which dblock cannot reset there"
+             the time in each session; remove that override, because dblock cannot undo it on \
+             Galera"
         )),
         // Only a view needs this privilege.
         (ErrorClass::Denied, _) if text.contains("SHOW VIEW") => Schema(format!(
-            "dblock_lock on {server} is a view and must be a table: {text}"
+            "dblock_lock on {server} is a view, but must be a table: {text}"
         )),
         // `login_failure` adds the advice.
         (_, ACCESS_DENIED) if server.password.is_some() => {
-            Denied(format!("{server} refuses: {text}"))
+            Denied(format!("{server} refused the login: {text}"))
         }
-        (ErrorClass::Denied, _) => Denied(says("refuses")),
+        (ErrorClass::Denied, _) => Denied(says("refused the request")),
         (ErrorClass::Schema, 1146) => Schema(format!(
             "{TABLES_ARE_MISSING} on {server}: {text}; {advice}"
         )),
@@ -139,7 +143,7 @@ pub(super) fn greeting_failure(error: &Error, server: &Server) -> ConnectFailure
         && let ServerAddress::Hosts(_) = server.address
         && let Unreachable(text) = &mut failure.error
     {
-        *text += "; if it is running, check the port";
+        *text += "; if the server is running, check the port";
     }
     failure
 }
@@ -150,8 +154,8 @@ fn handshake_error(error: &Error, server: &Server) -> Option<StoreError> {
     use DriverError::{PacketOutOfSync, Protocol41NotSet, UnexpectedPacket};
     // Such as the X Protocol on port 33060.
     let foreign = Unreachable(format!(
-        "the service at {server} does not speak the classic MySQL protocol, whose port is usually \
-         3306"
+        "the service at {server} does not speak the classic MySQL protocol; check the port, which \
+         is usually 3306"
     ));
 
     Some(match error {
@@ -162,14 +166,14 @@ fn handshake_error(error: &Error, server: &Server) -> Option<StoreError> {
             "{server} offers no TLS, but ssl-mode requires it; no password was sent"
         )),
         Error::DriverError(DriverError::CleartextPluginDisabled) => Denied(format!(
-            "{server} asks for the password in plain text, which dblock sends only if it is \
-             protected: use TLS (ssl-mode=required), or give a copy of the server's public key \
-             (server-public-key-path)"
+            "{server} asks for the password in plain text, but dblock does not send it \
+             unencrypted: use TLS (ssl-mode=required), or set server-public-key-path to a copy of \
+             the server's public key"
         )),
         Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) if plugin == CLEAR_TEXT => {
             Denied(format!(
-                "{server} asks for the password in clear text ({CLEAR_TEXT}), which dblock sends \
-                 only over a socket or to a verified server: set ssl-ca"
+                "{server} asks for the password in clear text ({CLEAR_TEXT}), but dblock only \
+                 allows this over a Unix socket or with a verified server certificate: set ssl-ca"
             ))
         }
         // To hide whether an account exists, MySQL names a plugin even for an unknown account.
@@ -198,7 +202,8 @@ fn handshake_error(error: &Error, server: &Server) -> Option<StoreError> {
 /// Returns advice after "access denied". The server sends that error for a wrong password, for an
 /// account of another host, and for an unmet requirement of the account, such as TLS.
 fn password_advice(server: &Server, encrypted: bool) -> String {
-    const USUAL_CAUSES: &str = "check the password, and that the account exists for this host";
+    const USUAL_CAUSES: &str = "check that the password is correct and that the account exists \
+        for this host";
 
     let Some(password) = &server.password else {
         return String::new();
@@ -213,5 +218,5 @@ fn password_advice(server: &Server, encrypted: bool) -> String {
         _ if !server.tls.has_identity() => "a client certificate (ssl-cert, ssl-key)",
         _ => return format!("; {USUAL_CAUSES}"),
     };
-    format!("; {USUAL_CAUSES}; if both are right, the account may require {requirement}")
+    format!("; {USUAL_CAUSES}; if both are true, the account may require {requirement}")
 }

@@ -175,7 +175,7 @@ fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts
             Err(StoreError::Schema(text)) if phrases::lacks_tables(&text) => (text, None),
             // The checks name no other column, and `dblock init` cannot add this one.
             Err(StoreError::Schema(text)) if phrases::advises_init(&text) => {
-                ("it has no column lock_key".to_owned(), None)
+                ("the column lock_key is missing".to_owned(), None)
             }
             Err(StoreError::Schema(text)) => (text, None),
             // On a read-only server, EXPLAIN fails for every account.

@@ -32,7 +32,8 @@ impl ServerKey {
         if let Some(file) = KeyFile::new(fields, field)? {
             let Some(key) = parse(&file.text) else {
                 let why = format!(
-                    "{} is not a public key in PEM format, such as the server's public_key.pem",
+                    "{} is not a public key in PEM format; use a copy of the server's \
+                     public_key.pem",
                     file.path.display()
                 );
                 return Err(fields.invalid_value(field, &why));

@@ -84,8 +84,9 @@ impl RowLock {
                     .map_err(|no_primary| no_primary.error)?,
                 Fitness::Unfit(why) => {
                     return Err(StoreError::Denied(format!(
-                        "{server} is {why}, where 'lock=row' only locks out clients of the same \
-                         node: remove that parameter from the URL, because the lease is enough there"
+                        "{server} is {why}, so 'lock=row' would only lock out clients of the same \
+                         node; remove 'lock=row' from the URL, because the lease alone is enough \
+                         on such a cluster"
                     )));
                 }
             }
@@ -96,7 +97,8 @@ impl RowLock {
         let answer = connection.query(&packet).map_err(failed)?.pop();
         let Some(got) = answer.and_then(|answer| answer.cell::<u8>(0)) else {
             return Err(StoreError::Transient(format!(
-                "{server} interrupted the request for the lock of 'lock=row': try again"
+                "{server} interrupted dblock while it was acquiring the extra lock for \
+                 'lock=row': try again"
             )));
         };
         self.held = (got == 1).then_some((connection, name));
@@ -214,7 +216,8 @@ pub(super) fn fitness_finding(settings: &GlobalValues) -> Option<Finding> {
     Some(Finding::warning(
         "lock",
         "'lock=row' has no effect on Percona XtraDB Cluster",
-        "only the lease protects the job, and setting the clock forward can end it early",
+        "only the lease protects the job, and the lease can expire early if the server's clock is \
+         set forward",
         "remove 'lock=row' from the URL",
     ))
 }
@@ -235,7 +238,7 @@ fn judge_server_fitness(settings: &GlobalValues) -> Fitness {
     if get("wsrep_on") == "ON" {
         Fitness::Unfit("a node of a Galera cluster")
     } else if has_group && get("group_replication_single_primary_mode") == "OFF" {
-        Fitness::Unfit("a member of a group with several primaries")
+        Fitness::Unfit("a member of a multi-primary replication group")
     } else if is_on(settings, "read_only") || is_on(settings, "innodb_read_only") {
         Fitness::ReadOnly
     } else if is_galera(settings) {

@@ -9,8 +9,8 @@ use crate::system::clock::{self, Tick};
 
 /// The advice if the server refuses credentials that it accepted earlier, and the source still has
 /// them.
-const UNCHANGED_ADVICE: &str = "this login worked earlier: if the password has changed, update its \
-                         file, or set password-command";
+const UNCHANGED_ADVICE: &str = "this login worked earlier: if the password has changed, update \
+    the password file or set password-command";
 
 /// For this long after the settings were read, a first login does not read them again.
 const FRESH_FOR: Duration = Duration::from_secs(1);

@@ -187,7 +187,10 @@ impl Dialer {
         self.read_only.clear();
         StoreError::ReadOnly(match count {
             1 => text,
-            _ => format!("none of {} accepts writes: {text}", self.server),
+            _ => format!(
+                "none of the servers ({}) accepts writes: {text}",
+                self.server
+            ),
         })
     }
 

@@ -73,7 +73,7 @@ pub(crate) fn is_timeout(error: &io::Error) -> bool {
 /// Returns the error for a connection that broke during an exchange.
 pub(crate) fn connection_lost(server: &impl Display, error: &io::Error) -> StoreError {
     Unavailable(if is_timeout(error) {
-        format!("no answer from {server} in time")
+        format!("no answer from {server} before the timeout")
     } else {
         format!("lost the connection to {server}: {}", describe(error))
     })
@@ -88,8 +88,8 @@ pub(crate) fn login_error(server: &impl Display, error: &io::Error) -> StoreErro
         Some(_) => Denied(tls),
         None if is_timeout(error) || is_hang_up(error) => {
             let text = format!(
-                "cannot reach {server}: {why}; if it is running, check the port, and whether that \
-                 port uses TLS"
+                "cannot reach {server}: {why}; if the server is running, check the port number \
+                 and whether that port uses TLS"
             );
             Unreachable(with_advice_if_slow(text, error))
         }
@@ -106,10 +106,10 @@ pub(super) fn connect_error(address: &ServerAddress, error: &io::Error) -> Store
         }
         // A server removes its socket while it restarts.
         (ServerAddress::Socket(_), NotFound) => {
-            "there is no such socket; check the path, and that the server is running"
+            "there is no such socket; check that the path is correct and that the server is running"
         }
         (_, PermissionDenied) => {
-            "this host forbids the connection; check its firewall and security policy"
+            "the connection was blocked locally; check this host's firewall and security policy"
         }
         _ => &with_advice_if_slow(describe(error), error),
     };
@@ -136,7 +136,7 @@ pub(crate) fn no_primary_message(
     // The error of a login names the whole list of hosts.
     let all_hosts = server.to_string();
     for (host, error) in failures {
-        text += ", and ";
+        text += ", and another host failed: ";
         text += &error.to_string().replace(&all_hosts, &name(host));
     }
     text
@@ -147,7 +147,7 @@ pub(crate) fn no_primary_message(
 pub(super) fn resolve_error(name: &str, error: &io::Error) -> StoreError {
     let why = match error.raw_os_error() {
         Some(_) => errors::describe(error),
-        None if is_timeout(error) => "no answer in time; check your DNS servers".to_owned(),
+        None if is_timeout(error) => "the lookup timed out; check your DNS servers".to_owned(),
         None => "no address was found; check the host name and your DNS servers".to_owned(),
     };
     Unreachable(format!("cannot look up the host {name}: {why}"))
@@ -169,13 +169,13 @@ fn describe(error: &io::Error) -> String {
         return why;
     }
     match error.kind() {
-        _ if is_timeout(error) => "no answer in time",
-        _ if is_hang_up(error) => "it hung up",
+        _ if is_timeout(error) => "timed out with no answer",
+        _ if is_hang_up(error) => "connection closed by the remote host",
         ErrorKind::ConnectionRefused => {
-            "connection refused; check the address, and that the server is running"
+            "connection refused; check that the address is correct and that the server is running"
         }
         ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable | ErrorKind::NetworkDown => {
-            "there is no route to it; check the address and the network"
+            "no route to host; check the address and the network"
         }
         _ => return errors::describe(error),
     }

@@ -37,11 +37,11 @@ impl ServerAddress {
 
         let wrong = |field, why: &str| Err(fields.invalid_value(field, &why));
         match (protocol.as_deref(), socket) {
-            (Some("socket"), None) => wrong(Field::Protocol, "the socket path is missing"),
+            (Some("socket"), None) => wrong(Field::Protocol, "no socket path is specified"),
             (Some("socket"), _) if needs_tcp => wrong(
                 Field::SslMode,
-                "this store has no TLS on a Unix socket, where encryption isn't needed: set \
-                 ssl-mode=preferred, or connect to a host",
+                "this store does not support TLS over a Unix socket; a local socket needs no \
+                 encryption, so set ssl-mode=preferred, or connect over TCP instead",
             ),
             (Some("socket"), Some(path)) => Self::from_socket_path(fields, path),
             (None, Some(path)) if is_local && !needs_tcp => Self::from_socket_path(fields, path),
@@ -59,8 +59,9 @@ impl ServerAddress {
         let length = path.len();
         if length > SOCKET_MAX {
             let why = format!(
-                "the path has {length} bytes, but a Unix socket allows only {SOCKET_MAX}: create \
-                 a symbolic link to its directory"
+                "the path is {length} bytes long, but the limit for a Unix socket is \
+                 {SOCKET_MAX}: use a shorter path, for example through a symbolic link to the \
+                 socket's directory"
             );
             return Err(fields.invalid_value(Field::Socket, &why));
         }
@@ -70,7 +71,7 @@ impl ServerAddress {
     fn from_host_list(fields: &Fields, list: &str, default_port: u16) -> Result<Self, UrlError> {
         let port = match fields.get(Field::Port) {
             Some(digits) => parse_port(digits).ok_or_else(|| {
-                fields.invalid_value(Field::Port, &"not a number from 1 to 65535")
+                fields.invalid_value(Field::Port, &"must be a number from 1 to 65535")
             })?,
             None => default_port,
         };

@@ -102,7 +102,10 @@ impl UrlSyntax {
                 .iter()
                 .any(|(earlier, text)| *earlier == field && *text != value);
             if has_other_value && !may_repeat {
-                return Err(format!("{} has two values: remove one", field.name()));
+                return Err(format!(
+                    "{} is set to two different values: remove one of them",
+                    field.name()
+                ));
             }
 
             if field == Field::Socket {
@@ -139,7 +142,10 @@ impl UrlSyntax {
             // Clients disagree on whether these check the server's identity.
             "ssl" | "usessl" | "tls" => {
                 let modes = "ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled";
-                return Err(format!("for TLS write {modes}"));
+                return Err(format!(
+                    "the parameters 'ssl', 'useSSL' and 'tls' are not supported; \
+                    to configure TLS, use {modes}"
+                ));
             }
             "unixsocket" | "socketpath" => "socket",
             "sslrootcert" | "sslcacerts" | "cacert" => "sslca",
@@ -154,7 +160,7 @@ impl UrlSyntax {
         {
             Some(known) => Ok(Field::named(known)),
             None => Err(format!(
-                "{}; supported are {}",
+                "{}; the supported parameters are {}",
                 unknown(),
                 supported.join(", ")
             )),
@@ -178,22 +184,24 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     let is_parameter = |part| Field::named(parameter_name(part)).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
         &with_password_hint(
-            "it contains a control character such as a tab or line ending, or ends with a space",
+            "the URL ends with a space or contains a control character, such as a tab or a newline",
         )
     } else if rest.contains('#') {
         &with_password_hint("a URL must not contain '#'")
     } else if login.is_empty() && hosts.contains(':') && path.contains('@') {
         &with_password_hint(
-            "an '@' after the first '/' could either end a password or belong to \
-            the path",
+            "the URL is ambiguous: the '@' after the first '/' could be the end of a password or \
+             part of the path",
         )
     } else if hosts.ends_with(')') {
-        "write HOST:PORT without tcp(…) around it"
+        "the tcp(…) syntax is not supported; use plain HOST:PORT instead"
     } else if path.split([',', ';']).skip(1).any(is_host) {
-        "write the path once, after the last host, as in //a,b/PATH; within the path, write \
-         ',' as %2C and ';' as %3B"
+        "the URL seems to have a host name after the path; specify the path once, after the last \
+         host, as in //HOST1,HOST2/PATH; if a ',' or ';' is part of the path, encode it as %2C or \
+         %3B"
     } else if path.split('&').skip(1).any(is_parameter) {
-        "write '?' before the first parameter; within the path, write '&' as %26"
+        "the path seems to contain a parameter; put '?' before the first parameter, or encode '&' \
+         as %26 if it is part of the path"
     } else {
         return Ok(parts);
     };
@@ -220,7 +228,10 @@ pub(crate) fn unknown_parameter_message(query: &str, place: usize) -> String {
     if is_word && !may_have_password {
         return format!("unknown parameter '{name}'");
     }
-    format!("unknown parameter after '?' (parameter {})", place + 1)
+    format!(
+        "unknown parameter in the URL (parameter {} after the '?')",
+        place + 1
+    )
 }
 
 pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), String> {
@@ -286,7 +297,8 @@ impl Host {
         }
 
         if text.matches(':').count() > 1 {
-            let why = "more than one ':' after the host; write an IPv6 address in '[…]'";
+            let why = "the host contains more than one ':'; if it is an IPv6 address, enclose it \
+                in square brackets";
             return Err(with_password_hint(why));
         }
         Ok(text.split_at(text.find(':').unwrap_or(text.len())))
@@ -326,7 +338,7 @@ fn parameter_name(pair: &str) -> &str {
 /// Decodes `%XX`. Any other `%` stands for itself, as in the URLs of other MySQL programs.
 pub(crate) fn percent_decode(text: &str) -> Result<String, &'static str> {
     String::from_utf8(percent_decode_str(text).collect())
-        .map_err(|_| "the percent-encoded bytes are not UTF-8")
+        .map_err(|_| "a percent-encoded sequence is not valid UTF-8")
 }
 
 /// Adds advice to a syntax error that a password may have caused.
@@ -418,7 +430,7 @@ mod tests {
             ("//a/prod,b:7", "the path once"),
             ("//u:12/s3cret@h", "%2F"),
             ("//h/d&ssl-mode=required", "'?' before"),
-            ("//u:s3cret@h/d?password=other", "two values"),
+            ("//u:s3cret@h/d?password=other", "two different values"),
         ] {
             let error = read(rest).expect_err(rest).to_string();
             assert!(

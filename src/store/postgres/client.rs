@@ -217,8 +217,8 @@ impl ReconnectingClient {
             && let Fault::Io(cause) = fault
             && net::is_timeout(cause)
         {
-            *text += "; it is a connection pool that the job may have filled: give dblock a pool \
-                      or an account of its own";
+            *text += "; this server is a connection pooler, and the job may have used up all of \
+                its connections; to prevent this, give dblock its own pool or account";
         }
 
         match error {

@@ -47,7 +47,13 @@ impl Database {
         let locks_session = match fields.get(Field::Lock) {
             None => false,
             Some("session" | "row") => true,
-            Some(_) => return Err(fields.invalid_value(Field::Lock, &"must be 'session', if set")),
+            Some(_) => {
+                return Err(fields.invalid_value(
+                    Field::Lock,
+                    &"must be 'session' or left \
+                unset",
+                ));
+            }
         };
         let binding = match fields.text_and_origin(Extra::ChannelBinding) {
             None | Some(("prefer", _)) => BindingMode::Prefer,
@@ -177,7 +183,11 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         (Some("verify-full" | "verify-identity"), _) | (None, Some(_)) => "verify-identity",
         // Anybody can get some certificate from a public authority.
         (_, Some("system")) => {
-            return Err(fields.invalid_value(SslMode, &"sslrootcert=system needs verify-full"));
+            return Err(fields.invalid_value(
+                SslMode,
+                &"must be verify-full when \
+                sslrootcert=system is set",
+            ));
         }
         (Some("disable" | "disabled"), _) => "disabled",
         (Some("allow" | "prefer" | "preferred") | None, _) => "preferred",
@@ -223,7 +233,7 @@ fn translate_host_and_port(fields: &mut Fields) -> Result<(), UrlError> {
         .split(',')
         .map(parse_port)
         .collect::<Option<Vec<_>>>()
-        .ok_or_else(|| fields.invalid_value(Port, &"not a number from 1 to 65535"))?;
+        .ok_or_else(|| fields.invalid_value(Port, &"must be a number from 1 to 65535"))?;
 
     match (&hosts[..], &ports[..]) {
         ([folder], [port]) if folder.starts_with('/') => {
@@ -235,12 +245,18 @@ fn translate_host_and_port(fields: &mut Fields) -> Result<(), UrlError> {
             unset_tls_files(fields);
         }
         _ if ports.len() > 1 && ports.len() != hosts.len() => {
-            return Err(fields.invalid_value(Port, &"give one port, or one for each host"));
+            return Err(fields.invalid_value(
+                Port,
+                &"specify either a single port or one port for \
+                each host",
+            ));
         }
         _ if hosts.iter().any(|host| host.starts_with('/')) => {
-            return Err(
-                fields.invalid_value(Host, &"a socket must be the only host; remove the others")
-            );
+            return Err(fields.invalid_value(
+                Host,
+                &"if a socket is used, it must be the only host; \
+                    remove the other hosts",
+            ));
         }
         (_, [_]) => {}
         _ => {

@@ -102,8 +102,8 @@ fn judge_version(imitation: Option<&str>, version: &str) -> Finding {
     let product = imitation.unwrap_or("PostgreSQL");
     Finding::fine("version", format!("{product} {version}")).fail_if(
         imitation.is_some(),
-        "dblock refuses this server, because its locks might not be exclusive",
-        "keep the locks in PostgreSQL itself, or in another store",
+        "dblock refuses to use this server, because locks on it might not be exclusive",
+        "use a real PostgreSQL server, or another supported store",
     )
 }
 
@@ -112,26 +112,33 @@ fn check_writable(facts: &ServerFacts) -> Finding {
         (false, false) => return Finding::fine(WRITABLE, "the server accepts writes"),
         (true, _) => (
             "the server is a standby",
-            "list the primary in the URL, or all hosts that can become the primary",
+            "put the primary in the URL, or list every host that can become primary",
         ),
         (false, true) => (
             "default_transaction_read_only is on",
-            "find out why, and reset it for the role, the database or the server",
+            "find out why this setting is on, then reset it for the role,\n\
+             the database or the server",
         ),
     };
-    Finding::failure(WRITABLE, seen, "no lock can be acquired here", remedy)
+    Finding::failure(
+        WRITABLE,
+        seen,
+        "locks cannot be acquired on this server",
+        remedy,
+    )
 }
 
 /// `synchronous_commit` does not matter, because each of dblock's transactions turns it on.
 fn check_durability(facts: &ServerFacts) -> Finding {
     let fsync = if facts.has_fsync { "on" } else { "off" };
     if facts.is_neon {
-        let seen = format!("fsync={fsync}; Neon keeps commits on its own storage servers");
+        let seen =
+            format!("fsync={fsync}, which does not matter: Neon has its own storage servers");
         return Finding::fine("durability", seen);
     }
     Finding::fine("durability", format!("fsync={fsync}")).warn_if(
         !facts.has_fsync,
-        "a power failure loses commits, so a lock that is held can be granted again",
+        "a power failure can lose commits, so a lock could be granted again while it is still held",
         "set fsync=on",
     )
 }
@@ -140,9 +147,10 @@ fn check_replication(facts: &ServerFacts) -> Finding {
     let Some(standbys) = &facts.standbys else {
         return Finding::warning(
             "replication",
-            "the account cannot see the standbys",
-            "a failover to an asynchronous standby can grant a lock that is already held",
-            "run 'dblock doctor' with an account that may read pg_stat_replication",
+            "this account cannot check whether the server has standbys",
+            "after a failover to an asynchronous standby, a lock could be granted again while it \
+             is still held",
+            "run 'dblock doctor' with an account that can read pg_stat_replication",
         );
     };
 
@@ -162,15 +170,16 @@ fn check_replication(facts: &ServerFacts) -> Finding {
     Finding::fine("replication", seen)
         .fail_if(
             present < needed,
-            "commits wait for a missing standby, so no lease is granted or renewed",
+            "commits are waiting for a standby that is not connected, so no lease can be granted \
+             or renewed",
             "start the standby, or correct synchronous_standby_names",
         )
         .warn_if(
             is_asynchronous,
-            "a failover can lose commits, so a lock that is held can be granted again",
-            "set synchronous_standby_names, and promote only a synchronous standby;\n\
-             with Patroni, set both synchronous_mode and synchronous_mode_strict;\n\
-             or let the jobs check their fencing tokens when they write",
+            "a failover can lose commits, so a lock could be granted again while it is still held",
+            "set synchronous_standby_names, and promote only synchronous standbys\n\
+             (with Patroni, set both synchronous_mode and synchronous_mode_strict);\n\
+             alternatively, have the jobs check their fencing tokens when they write",
         )
 }
 
@@ -206,34 +215,41 @@ fn check_encoding(facts: &ServerFacts) -> Finding {
     Finding::fine("encoding", &facts.encoding).fail_if(
         // `SQL_ASCII` stores any bytes unchanged.
         !matches!(&*facts.encoding, "UTF8" | "SQL_ASCII"),
-        "dblock refuses a database that cannot store every key and command",
+        "keys and commands may contain characters that this encoding cannot store, so dblock \
+         refuses to use the database",
         "keep the locks in a database that was created with ENCODING 'UTF8'",
     )
 }
 
 fn check_pool(facts: &ServerFacts) -> Finding {
     let seen = if facts.is_pooled {
-        "the connection goes through a pooler, so waiters poll"
+        "the connection goes through a pooler, so waiting runs have to poll for the lock"
     } else {
         "the connection goes through Pgpool-II"
     };
-    let advice = "a job that fills the pool is stopped, unless dblock has its own pool or account";
+    let advice = "if a job uses up the pool's connections, dblock cannot renew the lease and has \
+        to stop the job; to prevent this, give dblock its own pool or account";
     Finding::fine("pool", format!("{seen}; {advice}"))
 }
 
 fn check_connections(facts: &ServerFacts) -> Finding {
     let Some(quota) = facts.quotas.iter().max_by_key(|quota| quota.percent_used()) else {
-        return Finding::fine("connections", "no limit is visible");
+        return Finding::fine(
+            "connections",
+            "no connection limit is visible to this account",
+        );
     };
 
     let Quota { scope, used, limit } = quota;
-    let seen = format!("{used} of the {scope}'s {limit} in use");
+    let seen = format!("{used} of the {scope}'s {limit} connections are in use");
     Finding::fine("connections", seen).warn_if(
         quota.percent_used() >= 80,
-        "when no connection is free, no job starts, and running jobs can be stopped",
+        "if the connections run out, no job can start, and running jobs may be stopped",
         match scope.as_str() {
-            "server" => "raise max_connections, or find out which clients are using them",
-            _ => "raise its CONNECTION LIMIT, or find out which clients are using them",
+            "server" => {
+                "raise max_connections, or find out which clients are using the connections"
+            }
+            _ => "raise CONNECTION LIMIT, or find out which clients are using the connections",
         },
     )
 }
@@ -247,16 +263,24 @@ fn check_transactions(facts: &ServerFacts) -> Finding {
         return Finding::fine("transactions", "no old transactions are visible");
     };
 
-    let seen = format!("{}; {} transactions old", old.description, old.age);
-    let why = "while it is open, the lock table grows and renewals slow down";
+    let seen = format!(
+        "an old transaction is still open: {}; {} newer transactions have started \
+        since it began",
+        old.description, old.age
+    );
+    let why = "while this transaction is open, the lock table grows and renewals slow down";
     Finding::warning("transactions", seen, why, advice_to_end_transaction(old))
 }
 
 fn check_contention(facts: &ServerFacts) -> Finding {
     let Some(blocker) = facts.blockers.first() else {
-        return Finding::fine("contention", "no waits for locked rows are visible");
+        return Finding::fine(
+            "contention",
+            "no sessions appear to be waiting for locked rows",
+        );
     };
-    let why = "it locks a row that other sessions are waiting for, so a job is delayed or stopped";
+    let why = "this transaction has locked a row that other sessions are waiting for, which can \
+        delay or stop a job";
     Finding::warning(
         "contention",
         &blocker.description,
@@ -274,13 +298,19 @@ fn check_triggers(facts: &ServerFacts) -> Finding {
     if facts.triggers.is_empty() {
         return Finding::fine("triggers", "none on dblock.lock");
     }
-    let seen = format!("on dblock.lock: {}", facts.triggers.join(", "));
-    let why = "triggers run for every lock, and can delay it or make it fail";
+    let seen = format!(
+        "found triggers on dblock.lock: {}",
+        facts.triggers.join(", ")
+    );
+    let why = "triggers run on every lock operation, and can delay it or make it fail";
     Finding::warning("triggers", seen, why, "drop them")
 }
 
 fn check_foreign_keys(facts: &ServerFacts) -> Finding {
-    let seen = format!("from or to dblock.lock: {}", facts.foreign_keys.join(", "));
+    let seen = format!(
+        "found foreign keys to or from dblock.lock: {}",
+        facts.foreign_keys.join(", ")
+    );
     let why = "foreign keys can prevent locks from being acquired or released";
     Finding::failure("references", seen, why, "drop them")
 }
@@ -300,7 +330,8 @@ fn check_rights(facts: &ServerFacts) -> Finding {
         let why = "locks cannot be acquired, released or cleaned up";
         return Finding::failure("rights", seen, why, remedy);
     }
-    let why = "locks work, but waiters are not served in order, or the history is not kept";
+    let why = "locks work, but waiting runs may not be served in order, or the history may not be \
+        recorded";
     Finding::warning("rights", seen, why, remedy)
 }
 

@@ -92,7 +92,7 @@ impl ServerError {
             ErrorClass::Full => Transient(format!("{server} has no free connections: {text}")),
             ErrorClass::Gone => Unavailable(format!("{server} is unavailable: {text}")),
             ErrorClass::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
-            ErrorClass::Denied => Denied(format!("{server} refuses: {text}")),
+            ErrorClass::Denied => Denied(format!("{server} refused the request: {text}")),
             ErrorClass::Missing => Schema(format!("{TABLES_ARE_MISSING} on {server}: {text}")),
             ErrorClass::Unfit => Schema(format!(
                 "the tables on {server} do not match dblock's schema: {text}"
@@ -121,10 +121,10 @@ enum ErrorClass {
 }
 
 const SEE_LOG: &str = "see the server's log";
-const SEE_POOL: &str = "check the server, and any pool in between";
-const LOGIN: &str = "check the user and the password";
+const SEE_POOL: &str = "check the server and any connection pool in front of it";
+const LOGIN: &str = "check the user name and password";
 const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
-    (sslmode=require), or set scram-sha-256 in its pg_hba.conf";
+    (sslmode=require), or switch to scram-sha-256 in the server's pg_hba.conf";
 
 /// Pgpool-II reports every failed login as an authentication failure. These texts in the error's
 /// detail identify an outage.
@@ -144,8 +144,10 @@ const STATES: &[(&str, &str, ErrorClass, &str)] = &[
     ("XX000", "(EMAXCONN", ErrorClass::Full, "raise that limit in the pool's settings"),
     ("42704", "idle_session_timeout", ErrorClass::Denied, "lock=session needs PostgreSQL 14 or newer"),
     ("08P01", "authentication failed", ErrorClass::Denied, LOGIN),
-    ("08P01", "login rejected", ErrorClass::Denied, "check the user, and the pool's auth_hba_file"),
-    ("08P01", "no authentication method", ErrorClass::Denied, "check the user, and the pool's auth_hba_file"),
+    ("08P01", "login rejected", ErrorClass::Denied, "check the user name and the pool's \
+        auth_hba_file"),
+    ("08P01", "no authentication method", ErrorClass::Denied, "check the user name and the pool's \
+        auth_hba_file"),
     // The pool could not look up the password, so the password may well be right.
     ("XX000", "authentication query failed", ErrorClass::Gone, SEE_POOL),
     ("XX000", "failed to retrieve authentication", ErrorClass::Gone, SEE_POOL),
@@ -154,30 +156,38 @@ const STATES: &[(&str, &str, ErrorClass, &str)] = &[
     ("XX000", "authenticat", ErrorClass::Denied, LOGIN),
     ("XX000", "user not found in the database", ErrorClass::Denied, LOGIN),
     ("XX000", "(ESSLREQUIRED)", ErrorClass::Denied, "set sslmode=require"),
-    ("XX000", "(EADDRNOTALLOWED)", ErrorClass::Denied, "add this host's address to the pool's list"),
-    ("08P01", "no such", ErrorClass::Denied, "check the URL, and the pool's users and databases"),
-    ("08P01", "does not exist", ErrorClass::Denied, "check its name in the URL, or create it"),
+    ("XX000", "(EADDRNOTALLOWED)", ErrorClass::Denied, "add this host's address to the pool's \
+        allowlist"),
+    ("08P01", "no such", ErrorClass::Denied, "check that the user and the database in the URL are \
+        configured in the pool"),
+    ("08P01", "does not exist", ErrorClass::Denied, "check the database name in the URL, or \
+        create the database"),
     ("08P01", "SSL required", ErrorClass::Denied, "set sslmode=require"),
-    ("08P01", "startup parameter", ErrorClass::Denied, "remove it from the URL"),
+    ("08P01", "startup parameter", ErrorClass::Denied, "remove that parameter from the URL"),
     ("08", "", ErrorClass::Gone, SEE_POOL),
-    ("25006", "", ErrorClass::ReadOnly, "put the primary in the URL, or list all hosts"),
+    ("25006", "", ErrorClass::ReadOnly, "put the primary in the URL, or list every host that can \
+        become primary"),
     ("28P01", "", ErrorClass::Denied, LOGIN),
     ("28", "not permitted to log in", ErrorClass::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
-    ("28", "role \"", ErrorClass::Denied, "name another user, or see 'dblock init --print-sql'"),
+    ("28", "role \"", ErrorClass::Denied, "log in as another user, or create this role with the \
+        SQL from 'dblock init --print-sql'"),
     ("28", "Peer", ErrorClass::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
     ("28", "certificate", ErrorClass::Denied, "set sslcert and sslkey to this user's certificate and key"),
-    ("28", "", ErrorClass::Denied, "check the user, sslmode, and the server's pg_hba.conf"),
-    ("3D000", "", ErrorClass::Denied, "check its name in the URL, or create it"),
+    ("28", "", ErrorClass::Denied, "check the user name, the sslmode setting, and the server's \
+        pg_hba.conf"),
+    ("3D000", "", ErrorClass::Denied, "check the database name in the URL, or create the database"),
     ("3F000 42P01", "", ErrorClass::Missing, phrases::RUN_INIT),
     ("40", "", ErrorClass::Again, "try again"),
-    ("42501", "row-level", ErrorClass::Unfit, "disable row-level security on them"),
-    ("42501", "", ErrorClass::Denied, "check the URL, or have an administrator run what 'dblock init --print-sql' prints"),
+    ("42501", "row-level", ErrorClass::Unfit, "disable row-level security on dblock's tables"),
+    ("42501", "", ErrorClass::Denied, "check the URL, or have an administrator run the SQL from \
+        'dblock init --print-sql'"),
     ("42703", "", ErrorClass::Unfit, phrases::RUN_INIT_TO_UPGRADE),
     ("53100", "", ErrorClass::Again, "free some space on the server's disk"),
     ("53300", "", ErrorClass::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
-    ("55P03 57014", "", ErrorClass::Again, "'dblock doctor' shows what is blocking the tables"),
-    ("55000", "replica identity", ErrorClass::Unfit, "restore their primary keys"),
-    ("57P", "", ErrorClass::Gone, "try again, or list all hosts in the URL"),
+    ("55P03 57014", "", ErrorClass::Again, "run 'dblock doctor' to see what is blocking the tables"),
+    ("55000", "replica identity", ErrorClass::Unfit, "restore the primary keys of dblock's tables"),
+    ("57P", "", ErrorClass::Gone, "try again, or list every database host in the URL so that \
+        dblock can fail over"),
     ("0A 21 22 23 42 P0", "", ErrorClass::Unfit, "run 'dblock doctor'"),
 ];
 
@@ -213,13 +223,13 @@ impl Fault {
         let error = match self {
             Self::Io(error) => net::login_error(server, error),
             Self::Invalid | Self::Unconfirmed(_) => Unreachable(format!(
-                "the service at {server} does not speak the PostgreSQL protocol, whose port is \
-                 usually 5432"
+                "the service at {server} does not speak the PostgreSQL protocol; check the port, \
+                 which is usually 5432"
             )),
             Self::Sent(error @ ServerError { message, code, .. }) => match error.explain(server) {
                 Unavailable(text) => Unreachable(text),
                 Schema(_) => Denied(format!(
-                    "{server} refuses: {message} ({code}); check the URL"
+                    "{server} refused the login: {message} ({code}); check the URL"
                 )),
                 other => other,
             },

@@ -193,10 +193,10 @@ fn read_transaction(row: &dyn Columns) -> Result<OpenTransaction> {
     let seconds = row.count("seconds").ok();
     let mut description = row.text("who")?;
     if let Some(seconds) = seconds {
-        description += &format!(", for {seconds} s");
+        description += &format!(", whose transaction has been open for {seconds} s");
     }
     if let Ok(doing) = row.text("doing") {
-        description += &format!(": {doing}");
+        description += &format!(" (current activity: {doing})");
     }
 
     Ok(OpenTransaction {
@@ -211,7 +211,7 @@ fn read_missing_rights(row: &dyn Columns) -> Result<MissingRights> {
     let rights = row.text("rights")?;
     let object = row.text("object")?;
     Ok(MissingRights {
-        description: format!("no {rights} on {object}"),
+        description: format!("the account lacks {rights} on {object}"),
         grant: format!("GRANT {rights} ON {object} TO {};", row.text("account")?),
         prevents_locks: row.count("needed")? == 1,
     })

@@ -21,16 +21,16 @@ use crate::store::tls::{self, Certificate};
 /// The SQLSTATE of a connection that pg_hba.conf rejects.
 const REJECTED: Option<&str> = Some("28000");
 
-const UNBOUND: &str = "offers no login with channel binding, which channel_binding requires; the \
-    server needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
-const NO_DIRECT_TLS: &str = "it does not answer a login that begins in plain text, and dblock \
-                             does not support sslnegotiation=direct; connect to the server itself, \
-                             or to a proxy that works with sslnegotiation=postgres";
+const UNBOUND: &str = "does not offer channel binding, but the channel_binding setting requires \
+    it; the server must use scram-sha-256, and TLS with an RSA or ECDSA certificate";
+const NO_DIRECT_TLS: &str = "the server does not respond to connections that start without TLS, \
+    and dblock does not support sslnegotiation=direct; connect to PostgreSQL itself, or through a \
+    proxy that supports sslnegotiation=postgres";
 /// The check of the lock table needs the type `regcollation`, which came with this version.
 const OLDEST_VERSION: u32 = 13;
 
-const UNSUPPORTED: &str = "asks for a login method that dblock does not support, such as GSSAPI or \
-                           OAuth; allow scram-sha-256 in its pg_hba.conf";
+const UNSUPPORTED: &str = "asks for a login method that dblock does not support, such as GSSAPI \
+    or OAuth; allow scram-sha-256 in the server's pg_hba.conf";
 
 fn unsuitable_server_fault(why: &str) -> Fault {
     Fault::Unsuitable(why.to_owned())
@@ -77,8 +77,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     if all.address.host_count() > 1
         && is_read_only(&mut open).map_err(|fault| fault.login_failure(&host))?
     {
-        let why =
-            format!("none of {all} accepts writes: all are read-only; add the primary to the URL");
+        let why = format!("all of the hosts ({all}) are read-only; add the primary to the URL");
         return Err(ConnectFailure {
             error: StoreError::ReadOnly(why),
             cause: FailureKind::Replica,
@@ -156,7 +155,7 @@ pub(super) fn log_in(
 
 /// Returns why a server that reports this parameter cannot keep locks.
 fn unfit_reason(name: &str, value: &str, is_examined: bool) -> Option<String> {
-    let other = |name| format!("is {name}, where dblock's locks are untested; use PostgreSQL");
+    let other = |name| format!("is {name}, which dblock has not been tested with; use PostgreSQL");
     match name {
         "crdb_version" => Some(other("CockroachDB")),
         "server_version" if value.contains("-YB-") => Some(other("YugabyteDB")),
@@ -167,7 +166,8 @@ fn unfit_reason(name: &str, value: &str, is_examined: bool) -> Option<String> {
         // SQL_ASCII stores bytes as they come.
         "server_encoding" if !is_examined && !["UTF8", "SQL_ASCII"].contains(&value) => {
             Some(format!(
-                "encodes this database in {}, which cannot store every key; use one with ENCODING 'UTF8'",
+                "uses the encoding {} for this database, so it cannot store every character that \
+                 a key may contain; use a database that was created with ENCODING 'UTF8'",
                 quote(value)
             ))
         }
@@ -202,7 +202,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
     let password = database.password(dial);
     let password = password.as_deref().ok_or_else(|| {
         Fault::Unsuitable(format!(
-            "asks for the password of '{}'; {SET_PASSWORD}_FILE, or add a line for this host \
+            "requires a password for user '{}'; {SET_PASSWORD}_FILE, or add an entry for this server \
              to ~/.pgpass",
             quote(user)
         ))
@@ -286,14 +286,15 @@ fn authenticate_with_scram(
     let first = scram.first_message();
     open.send(|out| frontend::sasl_initial_response(scram.mechanism(), first.as_bytes(), out))?;
 
-    let unproven = "did not prove that it knows the password; check the address and any proxy";
+    let unproven = "did not prove that it knows the password; check that the address is correct, \
+        and check any proxy in front of the server";
     let Message::AuthenticationSaslContinue(challenge) = next_login_message(open)? else {
         return Err(unsuitable_server_fault(unproven));
     };
     let proof = scram.prove(password, challenge.data()).ok_or_else(|| {
         Fault::Unsuitable(format!(
-            "sent an unusable SCRAM challenge; set the password with scram_iterations of at most \
-             {ITERATIONS_MAX}"
+            "sent an unusable SCRAM challenge; lower scram_iterations to {ITERATIONS_MAX} or less \
+             on the server, then set the password again"
         ))
     })?;
     open.send(|output| frontend::sasl_response(proof.message.as_bytes(), output))?;

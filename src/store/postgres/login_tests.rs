@@ -392,7 +392,7 @@ fn the_proof_covers_the_certificate_or_says_that_the_server_did_not_offer_that()
 #[test]
 fn required_channel_binding_rules_out_every_other_login() {
     let tls = TlsServer::self_signed();
-    let unbound = Err("offers no login with channel binding");
+    let unbound = Err("does not offer channel binding");
 
     for (case, tls, method, expected) in [
         ("bound", Some(&tls), scram_plus as Method, Ok(())),
@@ -463,7 +463,7 @@ fn a_server_that_cannot_keep_locks_is_refused() {
         ("server_version", "15.2-YB-2.25", Err("is YugabyteDB")),
         ("crdb_version", "24.1", Err("is CockroachDB")),
         ("server_encoding", "UTF8", Ok(())),
-        ("server_encoding", "LATIN1", Err("cannot store every key")),
+        ("server_encoding", "LATIN1", Err("every character")),
     ] {
         let (outcome, _) = try_login("", move |client: &mut Client| {
             start_up(client, None)?;

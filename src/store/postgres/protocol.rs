@@ -78,7 +78,7 @@ impl Connection {
             }
             b"N" => {}
             b"E" => {
-                let why = "it is not accepting connections; see its log";
+                let why = "the server is not accepting connections; see its log";
                 return Err(Fault::Io(io::Error::other(why)));
             }
             _ => return Err(Fault::Invalid),
@@ -92,7 +92,7 @@ impl Connection {
         encode: impl FnOnce(&mut BytesMut) -> io::Result<()>,
     ) -> Result<(), Fault> {
         let mut output = BytesMut::new();
-        let why = "does not accept text with a NUL character; remove it";
+        let why = "does not accept text that contains a NUL character; remove that character";
         encode(&mut output).map_err(|_| Fault::Unsuitable(why.into()))?;
 
         self.is_ready = false;

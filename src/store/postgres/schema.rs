@@ -34,7 +34,7 @@ const KEYS: [(&str, &str); 2] = [
     ("lock_key, slot", "locks are not exclusive"),
     (
         "lock_key, slot, owner_id",
-        "a fence cannot prevent a takeover",
+        "a fencing check cannot stop another host from taking over the lock",
     ),
 ];
 
@@ -55,8 +55,10 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
          SELECT to_regclass('dblock.history') IS NULL AS is_new \\gset\n\n"
     );
     let trim = format!(
-        "\n-- Runs delete old history in a new database. An existing one needs \
-         `dblock init --trim-history`.\n\\if :is_new\n{};\n\\endif\n",
+        "\n\
+         -- In a new database, dblock deletes old history automatically. To enable this in an\n\
+         -- existing database, run `dblock init --trim-history`.\n\\if :is_new\n\
+         {};\n\\endif\n",
         enable_trimming_sql()
     );
 
@@ -213,8 +215,8 @@ pub(super) fn judge_lock_table([table, columns, keys]: [&StatementResult; 3]) ->
     let comment = table.get("comment").unwrap_or_default();
     if let Some(Ok(version @ 2..)) = comment.strip_prefix(VERSION).map(str::parse::<u32>) {
         return Err(StoreError::Schema(format!(
-            "the tables have schema version {version}, and this dblock supports versions up to 1: \
-             install a newer dblock"
+            "the tables have schema version {version}, but this dblock only supports versions up \
+             to 1: install a newer dblock"
         )));
     }
 
@@ -225,7 +227,7 @@ pub(super) fn judge_lock_table([table, columns, keys]: [&StatementResult; 3]) ->
         .or_else(|| addable_column_fault(&columns.rows));
     match fault {
         Some(fault) => Err(StoreError::Schema(format!(
-            "{fault}; compare with 'dblock init --print-sql'"
+            "{fault}; compare the table with the output of 'dblock init --print-sql'"
         ))),
         None => Ok(()),
     }
@@ -234,10 +236,14 @@ pub(super) fn judge_lock_table([table, columns, keys]: [&StatementResult; 3]) ->
 fn table_fault(table: &TextRow) -> Option<String> {
     let fault = match (table.get("relkind"), table.get("relpersistence")) {
         _ if is_true(table, "relrowsecurity") => {
-            "has row security, which may hide leases: DISABLE ROW LEVEL SECURITY"
+            "has row security enabled, which may hide leases: turn it off with ALTER TABLE ... \
+             DISABLE ROW LEVEL SECURITY"
         }
         (Some("r"), Some("p")) => return None,
-        (Some("r"), _) => "is UNLOGGED, so a crash would lose all leases: ALTER it with SET LOGGED",
+        (Some("r"), _) => {
+            "is UNLOGGED, so a crash would lose all leases: change this with ALTER \
+            TABLE ... SET LOGGED"
+        }
         _ => "is not an ordinary table",
     };
     Some(format!("{LOCKS} {fault}"))
@@ -288,7 +294,8 @@ fn unknown_column_fault(found: &TextRow, wanted: &[Column]) -> Option<String> {
     }
 
     Some(format!(
-        "the column {LOCKS}.{name} does not belong to dblock and needs a default value"
+        "dblock never writes to the extra column {LOCKS}.{name}, so that column needs a default \
+         value"
     ))
 }
 
@@ -300,7 +307,7 @@ fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
             .any(|index| is_true(index, "is_sound") && indexed_columns(index, columns) == key);
         if !has_key {
             return Some(format!(
-                "the table {LOCKS} needs a valid unique key ({key}), or {otherwise}"
+                "the table {LOCKS} needs a valid unique key on ({key}), without which {otherwise}"
             ));
         }
     }
@@ -310,7 +317,7 @@ fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
         .map(|index| indexed_columns(index, columns))
         .find(|names| KEYS.iter().all(|(key, _)| key != names))?;
     Some(format!(
-        "the table {LOCKS} must not have the unique key ({other})"
+        "the table {LOCKS} must not have a unique key on ({other})"
     ))
 }
 
@@ -456,8 +463,8 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
                 let why = without_advice(&why);
                 let owner = quote_identifier(user(&client.database.server));
                 return Err(StoreError::Denied(format!(
-                    "{why}; the tables must be in the schema dblock, so ask an administrator to \
-                     run: CREATE SCHEMA dblock AUTHORIZATION {owner}"
+                    "{why}; the tables must be in a schema named dblock, so ask an administrator \
+                     to run: CREATE SCHEMA dblock AUTHORIZATION {owner}"
                 )));
             }
             Err(other) => return Err(other),

@@ -59,7 +59,8 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             ) => {}
             ("targetsessionattrs" | "targetservertype", _) => {
                 return Err(format!(
-                    "locks need the primary: set {name}=primary, or remove it"
+                    "dblock must connect to the primary: set {name}=primary, or remove that \
+                     parameter"
                 ));
             }
             ("gssencmode", "disable" | "prefer") | ("sslcertmode", "allow") => {}

@@ -48,7 +48,8 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let options = parse_options(fields)?;
     let is_quorum = fields.is_on(Field::Quorum)?;
     if is_quorum && server.address.host_count() < 3 {
-        let why = "a quorum of two servers cannot survive a failure: list three or five hosts";
+        let why = "a quorum needs at least three servers to survive a failure: list three or five \
+            hosts";
         return Err(fields.invalid_value(Field::Quorum, &why));
     }
 
@@ -68,7 +69,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 fn parse_options(fields: &Fields) -> Result<RedisOptions, UrlError> {
     let settle = match fields.get(Settle) {
         Some(text) => duration(text)
-            .map_err(|_| fields.invalid_value(Settle, &"not a duration, such as 60s or 0s"))?,
+            .map_err(|_| fields.invalid_value(Settle, &"must be a duration, such as 60s or 0s"))?,
         None => SETTLE,
     };
     Ok(RedisOptions {
@@ -83,7 +84,7 @@ fn number_or_zero(fields: &Fields, field: Field) -> Result<u32, UrlError> {
         return Ok(0);
     };
     text.parse()
-        .map_err(|_| fields.invalid_value(field, &"not a number"))
+        .map_err(|_| fields.invalid_value(field, &"must be a whole number, 0 or greater"))
 }
 
 fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) -> Box<dyn Store> {

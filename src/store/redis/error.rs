@@ -20,29 +20,35 @@ type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
 const MEANINGS: &[KnownRefusal] = &[
     // Must be first: this error quotes the command's arguments, which could match another entry.
     ("unknown command|Unknown Redis command|Unknown command", Denied,
-        "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
+        "lacks a command that dblock needs: use Redis 6 or newer, and do not disable commands \
+         with rename-command"),
     // From `change.lua`.
     ("NOINFO", Denied,
         "does not allow INFO in scripts, so dblock cannot detect lost locks: use another server, or \
          accept that risk with settle=0s in the URL"),
-    ("DENIED", Denied, "is in protected mode: give it a password"),
-    ("without any password", Denied, "has no password, but dblock was given one: remove it from dblock's settings"),
+    ("DENIED", Denied, "is in protected mode: set a password on the server"),
+    ("without any password", Denied, "has no password, but dblock is configured with one: remove \
+        the password from dblock's settings"),
     ("NOAUTH", Denied, phrases::ASKS_FOR_PASSWORD),
     ("WRONGPASS", Denied, "rejected the user name or password: see 'dblock config show'"),
     ("NOPERM|ACL failure|user executing the script", Denied,
-        concat!("denies the account a command or a key: run the ACL SETUSER command in ", guide!("stores"))),
+        concat!("does not allow this account to use a command or key that dblock needs: run the \
+            ACL SETUSER command shown in ", guide!("stores"))),
     ("MOVED|ASK |CROSSSLOT|CLUSTERDOWN|cluster mode", Denied,
         "belongs to a Redis Cluster, which dblock does not support: use a single server"),
-    ("DB index", Denied, "has no database with this number: correct the URL"),
-    ("WRONGTYPE", Schema, "has another program's data under 'dblock:': use another database number"),
+    ("DB index", Denied, "has no database with the requested number: correct the database number \
+        in the URL"),
+    ("WRONGTYPE", Schema, "holds another program's data under the key prefix 'dblock:'; use a \
+        different database number"),
     ("READONLY|MASTERDOWN|UNBLOCKED|replica instances", ReadOnly,
         "is a replica: put the primary in the URL"),
-    ("OOM", Transient, "is full: raise its maxmemory"),
+    ("OOM", Transient, "has reached its memory limit: raise its maxmemory setting"),
     ("MISCONF", Transient, "cannot save its data, and refuses all writes: check its disk"),
-    ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start the missing replicas"),
+    ("NOREPLICAS", Transient, "has fewer replicas than min-replicas-to-write requires: start the \
+        missing replicas"),
     ("LOADING", Transient, "is loading its data: try again later"),
     ("BUSY", Transient, "is busy with a long script: wait, or stop it with SCRIPT KILL"),
-    ("max number of clients", Transient, "has no free connections: raise its maxclients"),
+    ("max number of clients", Transient, "has no free connections: raise its maxclients setting"),
 ];
 
 fn known_refusal(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
@@ -58,21 +64,25 @@ fn known_refusal(subject: &impl Display, error: &ServerError) -> Option<StoreErr
 /// Returns the error for a message from the server.
 pub(super) fn refusal_error(server: &impl Display, error: &ServerError) -> StoreError {
     let text = error.details().unwrap_or(error.code());
-    let unknown = format!("{server} reports an unknown error, {text:?}: see its log");
+    let unknown = format!("{server} returned an unexpected error, {text:?}: see the server's log");
     known_refusal(server, error).unwrap_or(Unavailable(unknown))
 }
 
 /// Returns the error for a message during the login, which may repeat the password.
 pub(super) fn login_error(server: &impl Display, error: &ServerError) -> StoreError {
     let it = format!("cannot log in to {server}: it");
-    known_refusal(&it, error)
-        .unwrap_or_else(|| Denied(format!("{it} refuses: see 'dblock config show'")))
+    known_refusal(&it, error).unwrap_or_else(|| {
+        Denied(format!(
+            "{it} refused the login; check your settings with \
+            'dblock config show'"
+        ))
+    })
 }
 
 /// Returns the error for a peer that takes a connection, and does not answer the login.
 pub(super) fn unanswered_login_error(server: &Server, error: &io::Error) -> StoreError {
     let advice = if server.tls.is_required() {
-        "check the port, and write redis:// if it has no TLS"
+        "check the port, and use redis:// if the server does not use TLS"
     } else {
         "check the port, and use rediss:// if the server uses TLS"
     };

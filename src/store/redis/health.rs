@@ -6,8 +6,7 @@ use crate::store::finding::PERSISTENCE_CHECK;
 use crate::store::net::Dial;
 use crate::store::{Finding, StoreError, WRITABLE};
 
-const NO_EVICTION: &str =
-    "set maxmemory-policy to noeviction, or give the locks a Redis of their own";
+const NO_EVICTION: &str = "set maxmemory-policy to noeviction, or use a separate Redis for locks";
 
 /// The shortest `settle` that outlasts a planned failover. After `SENTINEL FAILOVER`, the old primary
 /// goes on renewing leases for about ten seconds.
@@ -61,14 +60,16 @@ pub(super) fn check_can_keep_locks(
 
     if is_replica(info) {
         return Err(StoreError::Unreachable(format!(
-            "{peer} is a replica, and no primary answers: check that the URL lists all servers"
+            "{peer} is a replica, and no primary is responding: check that the URL lists all \
+             servers"
         )));
     }
     if let Some((policy, is_limited)) = eviction_policy(info)
         && is_limited
     {
         return Err(StoreError::Denied(format!(
-            "{peer} may delete locks when it is full ({policy}): {NO_EVICTION}"
+            "{peer} may delete locks when it runs out of memory (maxmemory-policy is {policy}): \
+             {NO_EVICTION}"
         )));
     }
     Ok(())
@@ -83,8 +84,8 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     ];
 
     if info_value(info, "aof_enabled") == Some("0") {
-        let why = "after a crash, the server may have forgotten the records kept for --once and \
-                   --order, so a job may run again";
+        let why = "a crash can lose the records that --once and --order rely on, so a job may run \
+            again";
         let remedy = "if you use these options, set appendonly to yes";
         findings.push(Finding::warning(
             PERSISTENCE_CHECK,
@@ -95,8 +96,8 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     }
 
     if stops {
-        let seen = "a failed snapshot stops all writes";
-        let why = "if the disk is full, no lease is renewed and all jobs are stopped";
+        let seen = "the server refuses all writes if a snapshot fails";
+        let why = "if the disk fills up, leases cannot be renewed and all jobs are stopped";
         let remedy = "set stop-writes-on-bgsave-error to no";
         findings.push(Finding::warning("snapshots", seen, why, remedy));
     }
@@ -109,7 +110,7 @@ fn check_eviction(info: &str) -> Finding {
     };
 
     let seen = format!("maxmemory-policy is {policy}");
-    let why = "with a memory limit, the server may delete locks";
+    let why = "if a memory limit is set, the server may delete locks to free memory";
     Finding::warning("eviction", seen, why, NO_EVICTION).fail_if(is_limited, why, NO_EVICTION)
 }
 
@@ -124,30 +125,40 @@ fn check_restarts(settle: Duration, info: &str) -> Finding {
     let seen = format!("no new lease is granted for {pause} after a restart or failover");
     Finding::fine("restarts", seen).warn_if(
         connected_replicas(info) > 0 && settle < SETTLE_FOR_FAILOVER,
-        "a planned failover takes longer than that, so two runs may hold the same lock",
-        "remove 'settle' from the URL, or write settle=20s or more",
+        "a planned failover takes longer than this pause, so two runs may hold the same lock",
+        "remove 'settle' from the URL, or set it to 20s or more",
     )
 }
 
 /// A primary and the replicas that confirm have to be a majority.
 fn check_replication(asked: u32, info: &str) -> Finding {
     if is_replica(info) {
-        let remedy = "name the primary in the URL";
-        return Finding::failure(WRITABLE, "a replica", "it cannot grant locks", remedy);
+        let remedy = "put the primary in the URL";
+        return Finding::failure(
+            WRITABLE,
+            "the server is a replica",
+            "a replica cannot grant locks",
+            remedy,
+        );
     }
 
     let count = connected_replicas(info);
-    let seen = format!("{count} connected, and the URL has replicas={asked}");
-    let remedy = format!("write replicas={} in the URL", count.div_ceil(2));
+    let seen = format!("{count} connected (the URL specifies replicas={asked})");
+    let remedy = format!("set replicas={} in the URL", count.div_ceil(2));
     if asked > count {
         let remedy = format!("start the missing replicas, or {remedy}");
-        Finding::failure("replicas", seen, "leases cannot be confirmed", remedy)
+        Finding::failure(
+            "replicas",
+            seen,
+            "too few replicas are connected to confirm a lease",
+            remedy,
+        )
     } else if asked == 0 && count > 0 {
-        let why = "even a planned failover can repeat a job or lose a block; if the network splits, \
-                   each side may run the job";
+        let why = "even a planned failover can make a job run twice or undo a 'dblock block'; if \
+            the network splits, the job may run on both sides";
         Finding::warning("replicas", seen, why, remedy)
     } else if asked < count.div_ceil(2) {
-        let why = "if the network splits and a replica takes over, each side may run the job";
+        let why = "if the network splits and a replica takes over, the job may run on both sides";
         Finding::warning("replicas", seen, why, remedy)
     } else {
         Finding::fine("replicas", seen)

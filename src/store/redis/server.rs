@@ -108,7 +108,7 @@ impl RedisBackend {
 
     fn invalid_answer(&self) -> StoreError {
         let server = &self.dialer.server;
-        let advice = "check that nothing else writes under 'dblock:'";
+        let advice = "check that no other program writes keys that start with 'dblock:'";
         StoreError::Unavailable(format!("{server} sent an invalid response: {advice}"))
     }
 
@@ -150,7 +150,8 @@ impl RedisBackend {
         self.dialer.move_to_next_host();
         let server = &self.dialer.server;
         Err(StoreError::Unavailable(format!(
-            "{count} of {needed} replicas of {server} have confirmed {what}: see 'dblock doctor'"
+            "too few replicas of {server} confirmed {what} ({count} of {needed} required): run \
+             'dblock doctor' to check them"
         )))
     }
 
@@ -245,7 +246,10 @@ impl KvBackend for RedisBackend {
             if changes.iter().any(CellChange::grants_lease) && !self.still_accepts_grants(snapshot)
             {
                 let server = &self.dialer.server;
-                let text = format!("{server} changed while granting the lock: try again");
+                let text = format!(
+                    "the state of {server} changed while the lock was being \
+                    granted: try again"
+                );
                 return Err(StoreError::Unavailable(text));
             }
         }
@@ -268,7 +272,7 @@ impl KvBackend for RedisBackend {
 
         if has_moved {
             let server = &self.dialer.server;
-            let text = format!("another host among {server} has become the primary");
+            let text = format!("{server} has failed over to a new primary");
             return Err(StoreError::Unavailable(text));
         }
         Ok(())

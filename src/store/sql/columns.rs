@@ -29,7 +29,7 @@ pub(crate) trait Columns {
     fn invalid_column_error(&self, name: &str) -> StoreError {
         StoreError::Schema(match self.datum(name) {
             Some(_) => format!("a row has an invalid value in the column {name}"),
-            None => format!("a row has no column {name}: {RUN_INIT}"),
+            None => format!("the column {name} is missing from a query result: {RUN_INIT}"),
         })
     }
 }

@@ -14,7 +14,7 @@ use crate::store::{Result, RunContext};
 const OPTIONAL_COLUMNS: &[OptionalColumn] = &[
     OptionalColumn {
         name: "output",
-        purpose: "the last lines of a failed job",
+        purpose: "the last lines of a failed job's output",
         content: Content::Output,
     },
     OptionalColumn {
@@ -24,12 +24,12 @@ const OPTIONAL_COLUMNS: &[OptionalColumn] = &[
     },
     OptionalColumn {
         name: "directory",
-        purpose: "a run's directory, which is needed to suggest a rerun",
+        purpose: "a run's working directory, for suggested rerun commands",
         content: Content::BasicContext(|context| context.directory.clone()),
     },
     OptionalColumn {
         name: "details",
-        purpose: "whether a run was stopped or started again, and its options",
+        purpose: "a run's options, and whether it was stopped or restarted",
         content: Content::ExtraContext(|context| context.details.to_json()),
     },
 ];

@@ -102,7 +102,9 @@ impl Exchange {
     pub(crate) fn failure(&self) -> StoreError {
         match &self.error {
             Some(error) => error.clone(),
-            None => StoreError::Unavailable("the server did not answer all statements".into()),
+            None => StoreError::Unavailable(
+                "the server did not return a result for every statement".into(),
+            ),
         }
     }
 

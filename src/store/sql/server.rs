@@ -148,7 +148,7 @@ pub(crate) fn judge_renewal(
     });
     if contradicts {
         return Err(StoreError::Unavailable(format!(
-            "{server} gave contradictory answers: is it a lagging replica?"
+            "{server} returned inconsistent results: it may be a replica that is lagging behind"
         )));
     }
     Ok(Renewed::Lost(rows))

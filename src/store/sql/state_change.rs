@@ -38,7 +38,7 @@ pub(super) fn change_state<L: LockTable, T>(
     }
 
     Err(StoreError::Transient(format!(
-        "other hosts keep changing the state of \"{key}\""
+        "cannot update the lock on \"{key}\", because other hosts keep changing it"
     )))
 }
 

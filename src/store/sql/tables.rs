@@ -199,14 +199,15 @@ pub(crate) trait Tables {
             return None;
         }
 
-        let why = "it keeps growing until 'dblock gc' deletes old entries";
-        let remedy = "to let runs delete entries older than history-keep (default:\n\
-                      two years), run as an administrator: dblock init --trim-history";
+        let why = "the history keeps growing until 'dblock gc' deletes old entries";
+        let remedy = "to automatically delete entries older than history-keep (default: two \
+            years),\n\
+            run this as an administrator: dblock init --trim-history";
         if is_large {
             let seen = format!("the history has more than {LARGE_HISTORY} entries");
             Some(Finding::warning(GROWTH_CHECK, seen, why, remedy))
         } else {
-            let seen = "runs do not apply history-keep to the history";
+            let seen = "old history entries are not deleted automatically";
             Some(Finding::warning(TRIMMING_CHECK, seen, why, remedy))
         }
     }

@@ -7,16 +7,18 @@ use crate::store::{Finding, Result, StoreError, phrases};
 const CHECK: &str = "schema";
 
 /// Completes the advice for missing tables: the account of a job is rarely allowed to create them.
-pub(crate) const IF_NOT_ALLOWED_TO_CREATE: &str = "if this account may not create tables, ask an \
-    administrator\nto run the statements of 'dblock init --print-sql'";
+pub(crate) const IF_NOT_ALLOWED_TO_CREATE: &str = "if this account cannot create tables, ask an \
+    administrator\n\
+    to run the SQL from 'dblock init --print-sql'";
 
 /// The advice for tables that somebody has changed: `dblock init` only adds what is missing.
 pub(crate) const ASK_TO_CORRECT: &str = "ask an administrator to correct this";
 
 /// Introduces the statements for missing privileges. If staging's URL names production's database
 /// by mistake, they would let staging take production's runs.
-pub(crate) const BEFORE_GRANTS: &str =
-    "check the database in the URL; if it is right, run as an administrator:";
+pub(crate) const BEFORE_GRANTS: &str = "check that the URL points to the right database; if it \
+    does,\n\
+    run the following as an administrator:";
 
 /// A column, table or index that is missing.
 #[derive(Debug)]
@@ -55,7 +57,7 @@ pub(crate) fn incomplete_schema_finding(additions: &[Addition], remedy: String) 
 
     let names = join(additions.iter().map(Addition::description), ", ");
     let why = if additions.iter().any(Addition::is_index) {
-        "locks work, but searches are slow without their index, and data for the missing columns \
+        "locks work, but the missing index makes queries slow, and data for any missing columns \
          is not recorded"
     } else {
         "locks work, but these details are not recorded"
@@ -71,8 +73,9 @@ pub(crate) fn administrator_advice(preamble: &[String], additions: &[Addition]) 
         .iter()
         .chain(additions.iter().map(|addition| &addition.statement));
     format!(
-        "run 'dblock init' with an account that may alter the tables, or ask an administrator \
-         to run this in dblock's database:\n{};",
+        "run 'dblock init' with an account that can alter the tables, or ask an administrator to \
+         run this in dblock's database:\n\
+         {};",
         join(statements.cloned(), ";\n")
     )
 }
@@ -87,7 +90,7 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
             CHECK,
             error.to_string(),
             "the tables could not be checked",
-            "see the other findings, and run 'dblock doctor' again",
+            "fix any other problems in this report, then run 'dblock doctor' again",
         ),
         Err(error) => return Err(error),
     })
@@ -95,7 +98,7 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
 
 /// Returns the finding for the text of a [`StoreError::Schema`].
 fn unfit_tables_finding(text: &str) -> Finding {
-    let why = "dblock refuses all locks, because they might not be exclusive";
+    let why = "dblock refuses to grant any locks, because they might not be exclusive";
     if let Some((problem, remedy)) = phrases::split_off_statements(text) {
         return Finding::failure(CHECK, problem, why, remedy);
     }
@@ -103,7 +106,7 @@ fn unfit_tables_finding(text: &str) -> Finding {
         return Finding::failure(CHECK, text, why, ASK_TO_CORRECT);
     }
 
-    let init = "run 'dblock init' with an account that may create and alter tables";
+    let init = "run 'dblock init' with an account that can create and alter tables";
     let remedy = if phrases::lacks_tables(text) {
         format!("{init}\n{IF_NOT_ALLOWED_TO_CREATE}")
     } else {

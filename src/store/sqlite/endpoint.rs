@@ -38,7 +38,8 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     // `/name`: neither is what the user meant.
     if rest.starts_with("//") && !rest.starts_with("///") {
         return Err(UrlError::new(
-            "write a relative path as sqlite:PATH, and an absolute one as sqlite:/PATH",
+            "the path must not start with exactly two slashes; use sqlite:PATH for a relative \
+             path, or sqlite:/PATH for an absolute path",
         ));
     }
     Ok(vec![(Field::Path, rest.to_owned())])

@@ -28,9 +28,9 @@ pub(super) fn open_error(path: &Path, error: &io::Error) -> StoreError {
     }
 }
 
-const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files. \
-    dblock will then create a new file, without the blocks, schedules and history, so declare \
-    your jobs again";
+const REPLACE_FILE: &str = "when no job is running, move the file aside, together with its -wal \
+    and -shm files. dblock will then create a new file without the old blocks, schedules and \
+    history, so you will need to declare your jobs again";
 
 pub(super) fn broken_file_error(path: &Path, what: &str) -> StoreError {
     StoreError::Schema(format!(
@@ -72,32 +72,36 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
                         "process {pid} was paused while it was using the file; resume or kill it"
                     )
                 }
-                None => "another process keeps it locked; lslocks shows which one".to_owned(),
+                None => "another process is keeping it locked; run lslocks to see which process"
+                    .to_owned(),
             };
             StoreError::Transient(format!("the lock file {file} is busy: {why}"))
         }
         Some(ErrorCode::DiskFull) => StoreError::Transient(format!(
-            "the disk with the lock file {file} is full; free some space"
+            "the disk that holds the lock file {file} is full; free some space"
         )),
         Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(format!(
-            "the lock file {file} is read-only; let this user write to {file}* and the directory"
+            "the lock file {file} is read-only; give this user write access to {file}* and to the \
+             directory it is in"
         )),
         Some(ErrorCode::CannotOpen) if path.is_dir() => StoreError::Denied(format!(
             "cannot open the lock file {file}: it is a directory; specify a file inside it"
         )),
         Some(ErrorCode::CannotOpen) if eaccess(path, AccessFlags::R_OK) == Err(Errno::EACCES) => {
             StoreError::Denied(format!(
-                "cannot open the lock file {file}: it is closed to other users, because even a \
-                 reader can block all locks; to admit a trusted group, chgrp {file}* to it, set \
-                 mode 640 (660 to run jobs), and give it access to the directory"
+                "cannot open the lock file {file}: this user is not allowed to read it; the file \
+                 is kept private because anyone who can read it can block all locks. To share it \
+                 with a trusted group, run chgrp on {file}*, set the mode to 640 (or 660 to let \
+                 the group run jobs), and give the group access to the directory"
             ))
         }
         Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => StoreError::Denied(format!(
-            "cannot open the lock file {file}; check the path, and that this user may write \
-                 to {file}* and the directory"
+            "cannot open the lock file {file}; check that the path is correct, and that this user \
+             can write to {file}* and to the directory it is in"
         )),
         Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
-            "{file} is not a dblock lock file; check the path. If it used to be one: {REPLACE_FILE}"
+            "{file} is not a dblock lock file; check the path. If the path is correct, the file \
+             is damaged: {REPLACE_FILE}"
         )),
         Some(ErrorCode::DatabaseCorrupt) => broken_file_error(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {

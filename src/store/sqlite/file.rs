@@ -79,13 +79,14 @@ pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
     if let (Some(own), Some(around)) = (mount_id(&file), mount_id(&folder))
         && own != around
     {
-        let why = "is mounted without its directory, which contains its locks: mount the directory";
+        let why = "is mounted as a single file, but the locks are kept in other files in the same \
+            directory; mount the directory instead";
         return Ok(Some(why.to_owned()));
     }
 
     if file.metadata()?.nlink() > 1 {
-        let why = "has a second name (a hard link), under which the locks are separate: remove \
-            one of the names";
+        let why = "has a second name (a hard link), and locks taken under one name do not apply \
+            under the other; remove one of the names";
         return Ok(Some(why.to_owned()));
     }
 
@@ -100,8 +101,8 @@ pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
     };
     Ok(shared.map(|name| {
         format!(
-            "is on a file system that other hosts may share ({name}), but its locks work on one \
-             host only: choose a local directory"
+            "is on a file system that other hosts may share ({name}), but a lock file only works \
+             on a single host; choose a local directory"
         )
     }))
 }

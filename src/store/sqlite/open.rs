@@ -68,8 +68,8 @@ impl OpenFile {
 pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initialized), StoreError> {
     let boot_id = fs::read_to_string(BOOT_ID).map_err(|_| {
         StoreError::Denied(format!(
-            "cannot read {BOOT_ID}, which identifies leases from before a reboot; mount /proc (a \
-             systemd service needs ProcSubset=all)"
+            "cannot read {BOOT_ID}, which dblock needs to recognise leases from before a reboot; \
+             mount /proc (in a systemd service, set ProcSubset=all)"
         ))
     })?;
 

@@ -198,7 +198,7 @@ pub(super) fn is_complete(connection: &Connection) -> rusqlite::Result<bool> {
 /// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade). Only a user who may not
 /// write to the file finds columns missing.
 pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Option<Finding>> {
-    let remedy = "run 'dblock init' as a user who may write to the file".to_owned();
+    let remedy = "run 'dblock init' as a user who can write to the file".to_owned();
     if let Some(finding) =
         sql::incomplete_schema_finding(&find_missing(connection, &TABLES)?, remedy)
     {
@@ -210,10 +210,10 @@ pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Optio
 
     Ok(Some(Finding::warning(
         "history",
-        "the history has no index by key",
+        "the history has no index on keys",
         "'dblock status' is slow, and runs don't delete old history",
-        "run 'dblock init' while no job is running, as a user who may write to the file: it \
-         locks the file for a few seconds",
+        "run 'dblock init' as a user who can write to the file. Do this while no job is running, \
+         because it locks the file for a few seconds",
     )))
 }
 
@@ -243,8 +243,8 @@ pub(super) fn unfit_reason(
     let version = version(connection)?;
     if version > VERSION {
         return Ok(Some(format!(
-            "has schema version {version}, and this dblock supports versions up to {VERSION}: \
-             install a newer dblock"
+            "has schema version {version}, but this dblock only supports versions up to \
+             {VERSION}: install a newer dblock"
         )));
     }
     Ok(None)

@@ -504,7 +504,7 @@ impl Admin for SqliteStore {
                 WRITABLE,
                 error.to_string(),
                 "no lock can be acquired",
-                "fix this, or choose another file",
+                "fix the reported error, or use a different lock file",
             )];
             // The failure also explains a file that cannot be read.
             if let Ok(Some(pending)) = Admin::pending_upgrade(self) {

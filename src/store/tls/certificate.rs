@@ -113,7 +113,7 @@ impl<'a> Certificate<'a> {
             return Some("has an unknown critical extension");
         }
         if purposes.is_some_and(|purposes| !purposes.value.server_auth) {
-            return Some("is not for servers (extendedKeyUsage)");
+            return Some("is not valid for use by servers (extendedKeyUsage)");
         }
 
         let constraints = constraints.map(|extension| extension.value);
@@ -146,7 +146,7 @@ impl<'a> Certificate<'a> {
             matches!(parsed, ParsedExtension::NSCertType(kind) if !kind.ssl_server())
         });
         if !allows_tls || is_for_others {
-            return Some("is not for TLS servers (keyUsage)");
+            return Some("is not valid for use by TLS servers (keyUsage)");
         }
         None
     }
@@ -170,7 +170,7 @@ impl<'a> Certificate<'a> {
         } else if usage.is_some_and(|usage| !usage.key_cert_sign()) {
             Some("is not a certificate authority (keyUsage lacks keyCertSign)")
         } else if longest.is_some_and(|longest| below > longest as usize) {
-            Some("does not allow this many intermediate authorities (pathlen)")
+            Some("does not allow this many intermediate CAs in the chain (pathlen)")
         } else {
             None
         }
@@ -262,7 +262,7 @@ pub(super) fn unsupported_algorithm(
         && let Ok(curve) = parameters.as_oid()
     {
         if curve == oid::OID_NIST_EC_P521 {
-            return "a key on the curve P-521".to_owned();
+            return "a P-521 key".to_owned();
         }
         let is_supported = curve == oid::OID_EC_P256 || curve == oid::OID_NIST_EC_P384;
         if !is_supported {

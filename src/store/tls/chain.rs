@@ -143,7 +143,7 @@ impl<'a> ChainSearch<'a> {
             if has_constraints && let Some(obstacle) = obstacle {
                 // Only rustls checks name constraints.
                 let defect =
-                    format!("has nameConstraints, which dblock cannot check for {obstacle}");
+                    format!("has nameConstraints, which dblock cannot apply to {obstacle}");
                 return Err(defect_error(&chain[..=place], &defect));
             }
             if obstacle.is_none() && (has_constraints || first_trusted == Some(place)) {
@@ -173,7 +173,8 @@ impl<'a> ChainSearch<'a> {
         match verified {
             // The library does not export the type of this reason.
             Err(error) if format!("{error:?}").contains("NameConstraint") => {
-                let defect = "may only issue certificates for other names (nameConstraints)";
+                let defect = "may only issue certificates for certain names (nameConstraints), \
+                    and this chain contains a name that is not allowed";
                 Err(defect_error(&[server, top], defect))
             }
             other => other,
@@ -188,11 +189,11 @@ fn rustls_limitation(chain: &[&Certificate<'_>]) -> Option<&'static str> {
     if server.is_version_1() {
         Some("a certificate without a subjectAltName")
     } else if server.fields.is_ca() {
-        Some("a server that is an authority itself")
+        Some("a server certificate that is itself a CA certificate")
     } else if below_top.iter().any(|link| link.has_critical_policy()) {
         Some("a chain with critical policies")
     } else if !names_are_spelled_alike(chain) {
-        Some("a chain that spells an authority's name in two ways")
+        Some("a chain in which a CA's name is encoded in two different ways")
     } else {
         None
     }

@@ -53,10 +53,11 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
         }
         Error::AlertReceived(alert) => explain_alert(*alert),
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => temporary_fault(
-            "its response is not TLS; check the port, and that TLS is enabled on it",
+            "its response is not TLS; check the port, and make sure that TLS is enabled on that \
+             port",
         ),
         Error::FailedToGetRandomBytes => permanent_fault(
-            "this host cannot generate random numbers; allow the system call getrandom",
+            "this host cannot generate random numbers; allow the getrandom system call",
         ),
         _ => temporary_fault(
             "its TLS messages are invalid; check the server and any proxy in between",
@@ -66,26 +67,33 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
 
 fn explain_alert(alert: Alert) -> TlsFault {
     let rejects = |why| {
-        TlsFault::ClientCertificate(format!("it rejects the client certificate (ssl-cert){why}"))
+        TlsFault::ClientCertificate(format!(
+            "the server rejected the client certificate \
+            (ssl-cert){why}"
+        ))
     };
     match alert {
         Alert::CertificateRequired => TlsFault::ClientCertificate(
             "it requires a client certificate; set ssl-cert and ssl-key".to_owned(),
         ),
-        Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
+        Alert::UnknownCA => rejects("; use one issued by a CA that the server trusts"),
         Alert::CertificateExpired | Alert::CertificateRevoked => {
             rejects(", which is no longer valid; get a new one")
         }
         Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
-            rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
+            rejects(
+                ", or it requires one and none was sent; set ssl-cert to a certificate that the \
+                 server trusts, and ssl-key to the matching private key",
+            )
         }
         Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary_fault(
-            "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
-             certificate, make sure that it offers ECDHE with AES-GCM, or replace its key if that \
-             uses the curve P-521",
+            "the server refused the handshake; possible causes are that it requires a client \
+             certificate (set ssl-cert and ssl-key), that it does not support ECDHE with AES-GCM \
+             (enable those ciphers on the server), or that it uses a P-521 key (replace the \
+             server's key)",
         ),
         other => temporary_fault(&format!(
-            "it aborted with TLS alert {}; see the server's log",
+            "the server aborted the connection with TLS alert {}; see the server's log",
             u8::from(other)
         )),
     }
@@ -109,8 +117,8 @@ fn certificate_problem(why: &CertificateError) -> String {
         // `BadSignature` occurs if two authorities share a name, such as those of two MySQL
         // servers.
         Wrong::UnknownIssuer | Wrong::BadSignature => {
-            "comes from an unknown authority; set ssl-ca to the certificate of that authority, or \
-             to the server's own if it is self-signed"
+            "comes from an unknown authority; set ssl-ca to the CA certificate, or to the \
+             server's certificate if it is self-signed"
         }
         Wrong::ApplicationVerificationFailure => {
             "is self-signed, and the server did not prove that it knows the password; use an account with \
@@ -130,7 +138,7 @@ fn certificate_problem(why: &CertificateError) -> String {
         Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
             "is not a server certificate"
         }
-        _ => return format!("{}; give the server a new certificate", other_problem(why)),
+        _ => return format!("{}; install a new certificate on the server", other_problem(why)),
     }
     .to_owned()
 }
@@ -140,15 +148,15 @@ fn certificate_problem(why: &CertificateError) -> String {
 fn other_problem(why: &CertificateError) -> &'static str {
     let debug = format!("{why:?}");
     if debug.contains("CaUsedAsEndEntity") {
-        "belongs to an authority (CA:TRUE)"
+        "is for a certificate authority (CA:TRUE), not for a server"
     } else if debug.contains("EndEntityUsedAsCa") {
         "has an issuer that is not a certificate authority"
     } else if debug.contains("SignatureAlgorithm") {
-        "has an unsupported kind of signature"
+        "uses an unsupported signature algorithm"
     } else if debug.contains("CriticalExtension") {
         "has an unknown critical extension"
     } else if debug.contains("Constraint") {
-        "is outside what its authority is allowed to issue"
+        "violates the constraints of the authority that issued it"
     } else {
         "cannot be verified"
     }
@@ -158,9 +166,9 @@ fn wrong_name_message(host: &str, presented: &[String]) -> String {
     let names = quote(&presented.join(", "));
     let problem = match presented {
         [] => format!(
-            "has no subjectAltName to compare with {host}; give the server a new certificate"
+            "has no subjectAltName to compare with {host}; install a new certificate on the server"
         ),
-        _ => format!("is for {names}, not for {host}; connect using a name it lists"),
+        _ => format!("is for {names}, not for {host}; connect using a name from the certificate"),
     };
     format!("{problem}, or set ssl-mode=verify-ca")
 }

@@ -14,7 +14,8 @@ use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
 use crate::system::files::{self, expand_home, normalize_text};
 
-const INVALID: &str = "a certificate in the file is damaged or cut off; copy the whole file again";
+const INVALID: &str =
+    "a certificate in the file is damaged or truncated; copy the whole file again";
 
 /// A file with certificates or a key, and what it contains.
 #[derive(Clone, PartialEq, Eq)]
@@ -97,7 +98,8 @@ impl TlsFiles {
         }
 
         if files.lists.is_some() && files.authorities.is_empty() {
-            let why = "a revocation list needs its authority's certificate in ssl-ca";
+            let why = "to use a revocation list, set ssl-ca to the certificate of the authority \
+                that issued the list";
             return Err(fields.invalid_value(Field::SslMode, &why));
         }
         Ok(files)
@@ -141,8 +143,8 @@ impl TlsFiles {
 
         let public = own.fields.public_key().raw;
         if key.public_key().is_some_and(|key| *key != *public) {
-            let why =
-                "it is not the key of ssl-cert; specify the key that matches that certificate";
+            let why = "this key does not match the certificate in ssl-cert; specify that certificate's \
+                 private key";
             return Err((Field::SslKey, why));
         }
         Ok(Some(CertifiedKey::new(chain, key)))
@@ -164,8 +166,10 @@ fn load_authorities(
             all.extend(parse_certificates(&file.text).unwrap_or_default());
         }
         if all.is_empty() {
-            let why =
-                format!("{directory} has no certificates with names created by 'openssl rehash'");
+            let why = format!(
+                "{directory} has no certificates with hashed file names; run 'openssl \
+                    rehash' on the directory"
+            );
             return Err(fields.invalid_value(Extra::SslCapath, &why));
         }
     }
@@ -265,7 +269,10 @@ fn parse_private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str
 
 fn describe_pem_error(error: &pem::Error) -> &'static str {
     match error {
-        pem::Error::NoItemsFound => "the file does not contain it in unencrypted DER or PEM format",
+        pem::Error::NoItemsFound => {
+            "the file does not contain the expected certificate, key or \
+            revocation list in unencrypted PEM or DER format"
+        }
         pem::Error::MissingSectionEnd { .. } => {
             "the PEM file lacks an END line; copy the whole file again"
         }

@@ -35,7 +35,10 @@ pub(super) fn revocation_defect(
             let verified = list.verify_signature(key);
             if verified == Err(X509Error::SignatureUnsupportedAlgorithm) {
                 let algorithm = unsupported_algorithm(&list.signature_algorithm, key);
-                because = format!(" that dblock can verify: one is signed with {algorithm}");
+                because = format!(
+                    " that dblock can verify (it has a list from that issuer, but that list is \
+                     signed with {algorithm})"
+                );
             }
             verified.is_ok()
         });
@@ -61,11 +64,14 @@ pub(super) fn revocation_defect(
     }
 
     if complete.len() < lists.len() {
-        because = " that covers it: one is for other certificates, or incomplete".to_owned();
+        because =
+            " that covers this certificate (the list in the file is incomplete, or is for other \
+            certificates)"
+                .to_owned();
     }
     let issuer = describe(certificate.fields.issuer());
     Some(format!(
-        "may have been revoked: ssl-crl has no current list from {issuer}{because}"
+        "may have been revoked: ssl-crl has no current revocation list from {issuer}{because}"
     ))
 }
 

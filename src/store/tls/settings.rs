@@ -60,7 +60,7 @@ impl Tls {
             None => TlsMode::Preferred,
         };
         if mode == TlsMode::VerifyCa && !has_authority {
-            let why = "verify-ca needs the authority's certificate in ssl-ca";
+            let why = "verify-ca needs a CA certificate; set ssl-ca";
             return Err(fields.invalid_value(Field::SslMode, &why));
         }
         let (mode, allows_trial) = match mode {

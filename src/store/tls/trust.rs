@@ -176,8 +176,8 @@ impl Verifier {
             let kind = if is_address { "IP" } else { "DNS" };
             let host = host.to_str();
             return Err(rejection(format!(
-                "has the name '{}' only in a form that dblock does not accept here; add \
-                 {kind}:{host} to its subjectAltName",
+                "contains the name '{}', but only in a form that dblock does not accept; add \
+                 {kind}:{host} to the certificate's subjectAltName",
                 quote(name)
             )));
         }

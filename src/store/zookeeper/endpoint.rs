@@ -62,7 +62,7 @@ fn root_path(fields: &Fields) -> Result<String, UrlError> {
     let has_invalid_name = path.split('/').any(|name| matches!(name, "" | "." | ".."));
     if path.contains('@') || has_invalid_name {
         // The path is not quoted, because it may be part of a password.
-        let why = "the path after the host is not the path of a node";
+        let why = "the path after the host is not a valid ZooKeeper node path";
         return Err(fields.invalid_value(Field::Database, &why));
     }
     Ok(format!("/{path}"))

@@ -31,18 +31,19 @@ pub(super) fn check_code(server: &Server, root: &str, code: i32) -> Result<(), S
     Err(match code {
         0 | NO_NODE | BAD_VERSION | NODE_EXISTS | NOT_EMPTY => return Ok(()),
         NO_AUTH => Denied(format!(
-            "{server} allows no access to {root}/dblock: the user in the URL needs permission to \
-             read, write, create and delete there"
+            "{server} denies access to {root}/dblock: the user in the URL needs read, write, \
+             create and delete permissions on that node"
         )),
         AUTH_FAILED | LOGIN_REQUIRED => Denied(format!(
-            "cannot log in to {server}: add a user to the URL, and let the server accept the \
-             digest scheme (enforce.auth.schemes); dblock doesn't support SASL"
+            "cannot log in to {server}: add a user name to the URL, and make sure that the server \
+             accepts the digest scheme (enforce.auth.schemes); dblock doesn't support SASL"
         )),
         BAD_ARGUMENTS | EPHEMERAL_PARENT => Denied(it(
-            "does not allow nodes below the path in the URL: choose another path",
+            "does not allow creating nodes under the path in the URL: choose another path",
         )),
         LOCAL_SESSION => Denied(it(
-            "does not let sessions create ephemeral nodes: set localSessionsUpgradingEnabled=true",
+            "does not let sessions create ephemeral nodes: set localSessionsUpgradingEnabled=true \
+             on the server",
         )),
         QUOTA => Transient(format!(
             "{server} has reached the quota for {root}/dblock: run 'dblock gc', or raise the \
@@ -50,10 +51,11 @@ pub(super) fn check_code(server: &Server, root: &str, code: i32) -> Result<(), S
         )),
         SESSION_EXPIRED | SESSION_MOVED => Transient(it("has ended the session: try again")),
         THROTTLED => Transient(it(
-            "is receiving too many requests: try again, or lower its load",
+            "is receiving too many requests: try again, or reduce the load on the server",
         )),
         CONNECTION_LOSS | TIMEOUT => Unavailable(it(
-            "got no answer from its ensemble: more than half of the servers must be up",
+            "got no response from the rest of its ensemble: check that more than half of the \
+             servers are up",
         )),
         _ => Unavailable(format!(
             "{server} refused a request: look for error {code} in its log"
@@ -75,18 +77,19 @@ pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) 
              ssl.clientAuth=none on the server"
         )),
         None if is_closed && server.tls.is_required() && !was_sent => Transient(format!(
-            "{server} does not answer with TLS: name its secureClientPort, or raise \
-             maxClientCnxns if this host has that many connections"
+            "{server} did not respond to the TLS handshake: connect to the server's \
+             secureClientPort, or raise maxClientCnxns if this host has reached that connection \
+             limit"
         )),
         // The server closes connections for several reasons, and does not say which.
         None if is_closed => Transient(format!(
-            "{server} closes connections without an answer: check the port (a secureClientPort \
-             needs ssl-mode=verify-identity), that more than half of the servers are up, and \
-             that this host hasn't reached maxClientCnxns"
+            "{server} closed the connection without responding: check that the port is correct (a \
+             secureClientPort needs ssl-mode=verify-identity), that more than half of the servers \
+             are up, and that this host hasn't reached maxClientCnxns"
         )),
         None if error.kind() == io::ErrorKind::InvalidData => Unreachable(format!(
-            "{server} doesn't look like ZooKeeper: name its clientPort (2181), or its \
-             secureClientPort with ssl-mode=verify-identity"
+            "{server} doesn't look like ZooKeeper: connect to the server's clientPort (2181), or \
+             to its secureClientPort with ssl-mode=verify-identity"
         )),
         _ => net::login_error(server, error),
     };
@@ -97,7 +100,7 @@ pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) 
 pub(super) fn session_too_short_error(server: &Server, longest: Duration) -> StoreError {
     let longest = humantime::format_duration(longest);
     Denied(format!(
-        "{server} ends the session of a silent client after {longest}: use a --ttl of at most \
-         {longest}, or raise maxSessionTimeout"
+        "{server} limits the session timeout to {longest}, and a lease cannot be longer than \
+         that: use a --ttl of at most {longest}, or raise maxSessionTimeout"
     ))
 }

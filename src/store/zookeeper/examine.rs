@@ -27,14 +27,18 @@ fn count_voters(config: &str) -> usize {
 }
 
 fn check_session_timeout(longest: Duration) -> Finding {
-    let seen = format!("up to {}", humantime::format_duration(longest));
+    let seen = format!(
+        "the maximum timeout is {}",
+        humantime::format_duration(longest)
+    );
     if longest >= DEFAULT_TTL {
-        Finding::fine("sessions", format!("{seen}, the longest --ttl"))
+        Finding::fine("sessions", format!("{seen}, which also limits --ttl"))
     } else {
         Finding::warning(
             "sessions",
             seen,
-            "a lease cannot outlast the session timeout, so dblock refuses its default --ttl",
+            "a lease cannot outlast the session timeout, so jobs that use the default --ttl will \
+             not start",
             "raise maxSessionTimeout, or set a shorter --ttl",
         )
     }

@@ -388,7 +388,7 @@ impl KvBackend for ZooKeeperBackend {
 
                 if clock::now() >= cells.dialer.deadline() {
                     let server = &cells.dialer.server;
-                    let text = format!("other clients keep changing nodes of {server}");
+                    let text = format!("other clients keep changing dblock's nodes on {server}");
                     return Err(StoreError::Transient(text));
                 }
                 latest = cells.read(snapshot)?;

@@ -148,7 +148,7 @@ pub fn check_view() -> Result<(), &'static str> {
         ProcFault::OtherNamespace => {
             "/proc belongs to another pid namespace; mount /proc for this namespace (mount -t proc proc /proc)"
         }
-        ProcFault::NotMounted => "/proc is not mounted (mount -t proc proc /proc)",
+        ProcFault::NotMounted => "/proc is not mounted; run 'mount -t proc proc /proc'",
     })
 }
 

@@ -86,12 +86,12 @@ impl AlertItem {
                     (Some(by_whom), _) => format!("It was resolved {by_whom}"),
                     (None, Some(run)) => {
                         let at = format_time_with_zone(run.at, now);
-                        format!("It succeeded at {at} on {}", run.host)
+                        format!("The job succeeded at {at} on {}", run.host)
                     }
                     (None, None) if from == Notification::RESTARTED => {
-                        "You will be alerted again only if that run fails".to_owned()
+                        "You will be alerted again only if the restarted run fails".to_owned()
                     }
-                    (None, None) => "It no longer needs attention".to_owned(),
+                    (None, None) => "The job no longer needs attention".to_owned(),
                 };
                 Self::for_recovery(key, from, &how)
             }
@@ -181,7 +181,7 @@ impl AlertItem {
         let what = match (self.event, &self.diagnosis) {
             (AlertEvent::StoreDown, _) => &format!("{host} cannot use the store"),
             (AlertEvent::StoreUp, _) => "the store is back",
-            (AlertEvent::Suspected, _) => "may be two jobs",
+            (AlertEvent::Suspected, _) => "may be shared by two jobs",
             (AlertEvent::Recovered, _) | (_, None) => "RECOVERED",
             (_, Some(diagnosis)) => diagnosis,
         };

@@ -32,14 +32,15 @@ pub(crate) struct Message {
 
 fn store_up_item(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
     let since = format_time_with_zone(up.down_since, now);
-    let mut text = format!("{host} can use the store again; it had been unavailable since {since}");
+    let mut text = format!("{host} can use the store again after an outage that began at {since}");
 
     let mut scheduled = up.jobs.clone();
     scheduled.retain(|job| !up.unscheduled.contains(job));
     if !scheduled.is_empty() {
         let jobs = list_first_names(&scheduled);
         text += &format!(
-            ". The outage held up {jobs}; you will be alerted about missed runs, unless --grace covers them"
+            ". The outage held up {jobs}; you will be alerted about any missed runs, unless \
+             --grace covers them"
         );
     }
     if !up.unscheduled.is_empty() {
@@ -53,21 +54,23 @@ fn store_up_item(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
 fn store_down_item(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
     let time = |at| format_time_with_zone(at, now);
     let mut problem = format!(
-        "{host} cannot use the store (since {} or earlier)",
+        "{host} cannot use the store (first noticed at {})",
         time(down.since)
     );
     let mut step = format!(
-        "run 'dblock status' on another host to see whether the jobs run, and then 'dblock \
-         doctor' on {host}"
+        "run 'dblock status' on another host to see whether the jobs are still running, then run \
+         'dblock doctor' on {host}"
     );
 
     match down.maintenance {
         Some(Maintenance::Until(end)) => {
-            problem += &format!(", during maintenance until {}", time(end));
-            step = "nothing; you will be alerted if the store is still down after that".to_owned();
+            problem += &format!(", during maintenance that lasts until {}", time(end));
+            step = "nothing; you will be alerted if the store is still down when the maintenance \
+                ends"
+                .to_owned();
         }
         Some(Maintenance::Ended(end)) => {
-            problem += &format!(", and the maintenance ended at {}", time(end));
+            problem += &format!(", although the maintenance ended at {}", time(end));
         }
         None => {}
     }

@@ -132,7 +132,7 @@ pub(super) fn last_lines(output: Option<&String>, count: usize) -> Vec<String> {
 fn omitted_count_line(count: usize, command: &str) -> String {
     match count.saturating_sub(LISTED_MAX) {
         0 => String::new(),
-        more => format!("  and {more} more: {command}\n"),
+        more => format!("  and {more} more; see '{command}'\n"),
     }
 }
 
@@ -144,7 +144,7 @@ fn render_lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
         .map(|name| width(&sanitize(name)))
         .max()
     else {
-        return "nothing is recorded\n".to_owned();
+        return "no history found\n".to_owned();
     };
 
     let full = screen.map_or(WIDTH, |screen| screen.width);

@@ -49,7 +49,7 @@ impl<'a> Failures<'a> {
         let how = failure_cause(last);
         let mut sentence = match bad.len() {
             1 => format!(
-                "failed {since} on {} ({how})",
+                "failed at {since} on {} ({how})",
                 sanitize(&last.claimant.host)
             ),
             count if bad.iter().all(|run| failure_cause(run) == how) => {
@@ -118,7 +118,7 @@ mod tests {
                 [
                     format!("failed 2 times since {} (last: exit 2)", at(3)),
                     format!("failed 2 times since {} (exit 3)", at(1)),
-                    format!("failed {} on b (exit 1); ok since {}", at(5), at(6)),
+                    format!("failed at {} on b (exit 1); ok since {}", at(5), at(6)),
                 ]
             );
         }

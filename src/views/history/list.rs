@@ -191,11 +191,7 @@ impl HistoryTable {
 
     /// Returns the text after the last page.
     pub(crate) fn closing_text(self) -> &'static str {
-        if self.begun {
-            ""
-        } else {
-            "nothing is recorded\n"
-        }
+        if self.begun { "" } else { "no history found\n" }
     }
 }
 
@@ -282,7 +278,7 @@ pub(crate) fn history_line(entry: &Entry) -> String {
         None => String::new(),
     };
     let line = format!(
-        "{} \"{}\" of {}: {} after {}{note}",
+        "{} \"{}\" ({}): {} after {}{note}",
         format_full_time(entry.ended_at),
         entry.grant.key,
         format_holder(entry.kind, &entry.claimant),
@@ -331,12 +327,12 @@ pub(crate) fn describe_current_state(key: &Key, overview: &Overview) -> Option<S
     };
 
     if more > 0 {
-        text += &format!(", and {more} more");
+        text += &format!("; other leases on this key: {more}");
     }
     match skipped {
         0 => {}
-        1 => text += "; 1 attempt skipped since the last grant",
-        many => text += &format!("; {many} attempts skipped since the last grant"),
+        1 => text += "; 1 attempt skipped since the lock was last acquired",
+        many => text += &format!("; {many} attempts skipped since the lock was last acquired"),
     }
     Some(sanitize(&text))
 }

@@ -68,7 +68,7 @@ impl Glyph {
 
     pub(super) fn style(self) -> GlyphStyle {
         let (symbol, tone, class, name) = match self {
-            Self::Skipped => (".", Tone::Faint, "skipped", "skipped, because it was busy"),
+            Self::Skipped => (".", Tone::Faint, "skipped", "skipped (lock was busy)"),
             Self::Blocked => ("=", Tone::Paused, "blocked", "blocked"),
             Self::Succeeded => ("█", Tone::Good, "well", "ok"),
             Self::Acquired => ("▒", Tone::Faint, "by-hand", "dblock acquire"),

@@ -45,9 +45,11 @@ pub(crate) fn render_card(
         } else if is_known {
             card.add_line(&format!("{key}: free"));
         } else if let Some(similar) = similar {
-            card.add_line(&format!("{key}: never seen; did you mean {similar}?"));
+            card.add_line(&format!(
+                "{key}: dblock has never seen this key; did you mean {similar}?"
+            ));
         } else {
-            card.add_line(&format!("{key}: never seen"));
+            card.add_line(&format!("{key}: dblock has never seen this key"));
         }
     }
 
@@ -261,7 +263,7 @@ impl Card {
         let state = if service.is_up(facts.rows) {
             "up".to_owned()
         } else if service.is_running(facts.rows) {
-            "starting; it counts as up after a minute".to_owned()
+            "starting; considered up once it has run for a minute".to_owned()
         } else if diagnosis.is_some_and(|diagnosis| diagnosis.headline.contains(&since)) {
             "down".to_owned()
         } else {
@@ -274,16 +276,16 @@ impl Card {
     fn add_once_or_order_mark(&mut self, mark: &Mark, now: HostTime) {
         let host = &mark.setter.host;
         let run = match mark.set_at {
-            Some(at) => format!("{} on {host}", format_time_with_zone(at, now)),
+            Some(at) => format!("at {} on {host}", format_time_with_zone(at, now)),
             None => format!("on {host}"),
         };
 
         match mark.kind {
             MarkKind::Done => {
-                self.add_field("--once", &format!("done {run}; it does not run again"))
+                self.add_field("--once", &format!("done {run}; the job will not run again"))
             }
             MarkKind::Started(number) => {
-                let text = format!("{number} started {run}; lower numbers do not run");
+                let text = format!("run {number} started {run}; lower numbers will not run");
                 self.add_field("--order", &text);
             }
         }
@@ -314,10 +316,14 @@ impl Card {
 
         match skipped {
             None | Some(0) => {}
-            Some(1) => self.add_field("skipped", "1 attempt since the last grant"),
-            Some(count) => {
-                self.add_field("skipped", &format!("{count} attempts since the last grant"))
-            }
+            Some(1) => self.add_field("skipped", "1 attempt since the lock was last acquired"),
+            Some(count) => self.add_field(
+                "skipped",
+                &format!(
+                    "{count} attempts since the lock was last \
+                    acquired"
+                ),
+            ),
         }
     }
 
@@ -345,7 +351,7 @@ impl Card {
                 run.host
             );
             if let Some(took) = run.took {
-                text += &format!(", after {}", format_duration(took));
+                text += &format!(", took {}", format_duration(took));
             }
             self.add_field("last ok", &text);
         }
@@ -359,12 +365,15 @@ impl Card {
     fn add_failed_run(&mut self, facts: Facts<'_>, run: &Entry, output: Option<&String>) {
         let at = match run.ended_at {
             Some(at) => format_time_with_zone(at, facts.now),
-            None => "at an unknown time".to_owned(),
+            None => "an unknown time".to_owned(),
         };
         let how = outcome_label(run);
         let host = &run.claimant.host;
         let took = format_duration(run.held);
-        self.add_field("last run", &format!("{how}: {at} on {host}, after {took}"));
+        self.add_field(
+            "last run",
+            &format!("{how} at {at} on {host}, after {took}"),
+        );
         if let Some(reason) = reason_without_key(run).or_else(|| stop_remark(&facts.past.details)) {
             self.add_field("", &reason);
         }
@@ -373,7 +382,11 @@ impl Card {
         let earlier = lines.len().saturating_sub(LAST_LINES);
         if earlier > 0 {
             let history = facts.suggester.command_for_key("history", facts.key);
-            self.add_field("", &format!("{earlier} more not shown: {history}"));
+            let noun = if earlier == 1 { "line" } else { "lines" };
+            self.add_field(
+                "",
+                &format!("{earlier} earlier {noun} not shown; see {history}"),
+            );
         }
         for line in &lines[earlier..] {
             self.text += &quote_output_line(line, INDENT, self.screen);
@@ -382,12 +395,14 @@ impl Card {
 
     /// Says where to look for the cause of a failure whose output the store does not have.
     fn add_output_hint(&mut self, facts: Facts<'_>) {
-        const PLACES: &str = "look in cron's mail, the entry's redirection or the job's log";
+        const PLACES: &str = "check cron's mail, the job's log or its redirected output";
 
         let run = match &facts.past.last {
             Some(run) if facts.past.failures > 0 => run,
             // Only a history can keep output.
-            _ => return self.add_field("output", &format!("{PLACES} on the host that ran it")),
+            _ => {
+                return self.add_field("output", &format!("{PLACES} on the host that ran the job"));
+            }
         };
         if run.ending == Ending::NotStarted {
             return;
@@ -396,12 +411,12 @@ impl Card {
         let host = &run.claimant.host;
         match file_for_errors(&shown_command(&run.claimant.command)).as_deref() {
             Some("/dev/null") => {
-                return self.add_field("output", "its command redirects it to /dev/null");
+                return self.add_field("output", "the job's command redirects it to /dev/null");
             }
             Some(file) => {
                 return self.add_field(
                     "output",
-                    &format!("its command redirects it to {file} on {host}"),
+                    &format!("the job's command redirects it to {file} on {host}"),
                 );
             }
             None => self.add_field("output", &format!("{PLACES} on {host}")),
@@ -413,7 +428,7 @@ impl Card {
         if !keeps_output && run.ending != Ending::Expired {
             self.add_field(
                 "",
-                "to see its last lines here, run the job with --keep-output",
+                "to see the end of the output here, run the job with --keep-output",
             );
         }
     }
@@ -444,10 +459,13 @@ impl Card {
         if let Some(overrun) = schedule.overrun() {
             let ended = format_time_with_zone(overrun.ended, now);
             let due_times = match overrun.count {
-                1 => "1 due time".to_owned(),
-                count => format!("{count} due times"),
+                1 => "once".to_owned(),
+                count => format!("{count} times"),
             };
-            let text = format!("{due_times}, by long runs; the last of them ended {ended}");
+            let text = format!(
+                "the job became due {due_times} while an earlier run was still in progress; the \
+                 last such run ended at {ended}"
+            );
             self.add_field("covered", &text);
         }
 
@@ -455,7 +473,8 @@ impl Card {
             let host = &absent.host;
             let since = format_time_with_zone(absent.since, now);
             let text = format!(
-                "{host} is preferred, but other hosts have run the job since {since}; is that host down, or its name misspelled?"
+                "{host} is preferred, but other hosts have run the job since {since}; check \
+                 whether the preferred host is down or its name is misspelled"
             );
             self.add_field("prefer", &text);
         }
@@ -470,7 +489,7 @@ fn describe_holder(row: &Holder) -> String {
     let who = user_at_host(&row.claimant);
     match row.kind {
         Kind::Run => format!("{who} (pid {})", row.claimant.pid),
-        Kind::Acquire => format!("{who}, with 'dblock acquire'"),
+        Kind::Acquire => format!("{who} (via 'dblock acquire')"),
         Kind::Block => who,
     }
 }
@@ -486,11 +505,11 @@ pub(crate) fn headline(row: &Holder, overview: &Overview) -> String {
             Some(usual) => format!("held for {held} by {who}; it usually takes {usual}"),
             None => format!("held for {held} by {who}"),
         },
-        State::Expired => format!("expired; acquired {held} ago by {who}, and no longer renewed"),
+        State::Expired => format!("expired; {who} acquired it {held} ago and stopped renewing it"),
         State::Closing => format!("closed until {end} after a run by {who}"),
         // A scheduled job's due time comes from its schedule state.
         State::Done if facts.schedule.is_some() => format!("done by {who}"),
-        State::Done => format!("done by {who}; not due before {end}"),
+        State::Done => format!("done by {who}; not due again until {end}"),
         State::Blocked if row.has_no_end() => format!("blocked by {who}"),
         State::Blocked => format!("blocked until {end} by {who}"),
     }

@@ -309,10 +309,8 @@ impl<'a> Sections<'a> {
         let rest = rest.join(", ");
         if rest.is_empty() {
             text
-        } else if self.overview.is_filtered {
-            format!("{text}Also {rest}: add --all\n")
         } else {
-            format!("{text}Also {rest}: dblock status --all\n")
+            format!("{text}Not shown: {rest} (use --all)\n")
         }
     }
 

@@ -199,7 +199,7 @@ fn detail_cells(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
         let down_for = format_duration(service.now.since(service.down_since()));
         return vec![
             down_for,
-            format!("a service, last on {}", service.last_run().host),
+            format!("service last ran on {}", service.last_run().host),
         ];
     };
 
@@ -207,7 +207,7 @@ fn detail_cells(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     let note = row.claimant.note.clone();
     let until = |why| {
         vec![format!(
-            "until {}, {why}",
+            "until {} ({why})",
             format_end_time(row, overview.now)
         )]
     };
@@ -215,7 +215,7 @@ fn detail_cells(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     let alive = match row.state {
         State::Blocked if row.has_no_end() => return vec![note.unwrap_or(format!("by {who}"))],
         State::Blocked => return until(note.unwrap_or(format!("by {who}"))),
-        State::Closing | State::Done => return until(format!("after a run by {who}")),
+        State::Closing | State::Done => return until(format!("last run by {who}")),
         State::Expired => "silent".to_owned(),
         _ if row.kind == Kind::Acquire => "manual".to_owned(),
         _ => format!("{} ago", format_duration(silence.unwrap_or_default())),

@@ -40,16 +40,16 @@ fn trouble_comes_first_and_healthy_keys_are_folded() {
     let overview = fleet(&[(41, WELL), (1, "hand 7s"), (1, STUCK)]);
     let expected = "1 job needs attention: 1 STUCK.
 
-job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
-  do now    check its progress in its log, or with 'pstree -ap 27891' on web-2
+job-42: STUCK. Held for 2d by deploy@web-2; it usually takes 50m
+  do now    look for progress in the log, or run 'pstree -ap 27891' on web-2
   if hung   dblock force-release job-42
             stops ./job.sh on web-2; db-1 is next in line
-  if slow   give the job a --timeout and a --grace that allow for such runs
+  if slow   set a --timeout and a --grace that allow for runs this long
 
 KEY     STATE  FOR  ALIVE   HOLDER
 job-41  held   7s   manual  deploy@web-2
 
-Also 41 idle, all on time: dblock status --all
+Not shown: 41 idle, all on time (use --all)
 ";
     assert_eq!(list_text(&overview, screen(80), false), expected);
     for whole in [
@@ -78,7 +78,7 @@ fn a_healthy_morning_says_so() {
     assert!(text.starts_with("All 34 jobs are on time.\n"), "{text}");
     assert_eq!(text.matches("web-2  50m").count(), 17, "{text}");
     assert!(
-        text.ends_with("Also 17 idle, all on time: dblock status --all\n"),
+        text.ends_with("Not shown: 17 idle, all on time (use --all)\n"),
         "{text}"
     );
 }
@@ -145,17 +145,17 @@ fn a_card_answers_what_people_ask() {
   alive     renewed 6s ago; the lease has 24s left
   command   ./job.sh
   waiting   deploy@db-1 for 1m 10s
-  last ok   <1d> on web-2, after 50m
+  last ok   <1d> on web-2, took 50m
   to end it dblock force-release k
             stops ./job.sh on web-2; db-1 is next in line
 ";
     assert_eq!(card_of("ok 3d, ok 2d, ok 1d, held 1m, waiter"), dated(held));
     let failing = "k: FAILING. The last run failed at <1h> on web-2 (exit 3)
   lock      free
-  last run  failed (3): <1h> on web-2, after 50m
+  last run  failed (3) at <1h> on web-2, after 50m
             | one
             |  [2Jtwo
-  last ok   <2d> on web-2, after 50m
+  last ok   <2d> on web-2, took 50m
   due       every 1d; overdue for 1d
   next due  NEXT
   do now    cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh
@@ -184,10 +184,10 @@ fn a_narrow_screen_never_cuts_a_command() {
 fn a_key_that_nobody_used_may_be_misspelt() {
     let key = Key::from_store("nightly".into());
     let card = |similar| render_card(&key, &Overview::default(), similar, None);
-    assert_eq!(card(None), "nightly: never seen\n");
+    assert_eq!(card(None), "nightly: dblock has never seen this key\n");
     assert_eq!(
         card(Some("nightly-etl")),
-        "nightly: never seen; did you mean nightly-etl?\n"
+        "nightly: dblock has never seen this key; did you mean nightly-etl?\n"
     );
 }
 
@@ -222,15 +222,14 @@ fn a_card_without_output_says_where_to_look() {
         let overview = overview_of(&[("k", scenario)]);
         render_card(&Key::from_store("k".into()), &overview, None, screen(80))
     };
-    let hint = "  output    look in cron's mail, the entry's redirection or the job's log on
-            web-2
-            to see its last lines here, run the job with --keep-output
+    let hint = "  output    check cron's mail, the job's log or its redirected output on web-2
+            to see the end of the output here, run the job with --keep-output
 ";
     assert!(card("failed 1h").contains(hint), "{}", card("failed 1h"));
     assert!(!card("failed 2h, ok 1h").contains("output"));
     let without_history = card("daily, ok 2d, failed 1h, no-history");
     assert!(
-        without_history.contains("host that ran it"),
+        without_history.contains("host that ran the job"),
         "{without_history}"
     );
     assert!(

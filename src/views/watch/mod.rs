@@ -148,7 +148,7 @@ impl WatchView {
             None => lines.push("Waiting for the store".to_owned()),
             Some(age) if age >= STALE_AFTER => {
                 let text = format!(
-                    "This {what} is {} old: waiting for the store",
+                    "This {what} was last updated {} ago; waiting for the store",
                     format_duration(age)
                 );
                 lines.push(Tone::Bad.paint(&text, Some(screen)));
@@ -162,7 +162,7 @@ impl WatchView {
         let filter = sanitize(&self.list.filter);
         let (mut left, keys) = match &self.card {
             Some(_) => (String::new(), "↑↓ scroll  Esc back  q quit"),
-            None if self.typing => (format!("/{filter}_  "), "Enter keep  Esc clear"),
+            None if self.typing => (format!("/{filter}_  "), "Enter apply  Esc clear"),
             None if filter.is_empty() => {
                 (String::new(), "↑↓ select  Enter details  / filter  q quit")
             }

@@ -113,10 +113,19 @@ fn a_card_scrolls_and_ignores_the_late_answer_about_another_key() {
 #[test]
 fn an_old_list_says_so() {
     let mut view = view_of("report");
-    assert!(!view.render_frame(SCREEN, at(2)).concat().contains("old"));
+    assert!(
+        !view
+            .render_frame(SCREEN, at(2))
+            .concat()
+            .contains("last updated")
+    );
     view.update(Err("no answer".to_owned()), at(60));
     let text = view.render_frame(SCREEN, at(65)).concat();
-    for part in ["report", "no answer", "This list is 1m 5s old"] {
+    for part in [
+        "report",
+        "no answer",
+        "This list was last updated 1m 5s ago",
+    ] {
         assert!(text.contains(part), "{text}");
     }
     view.update(Ok(list("report")), at(66));

@@ -101,7 +101,7 @@ fn many_hosts_report_each_change_once(fleet: &Fleet) {
         panic!("not one message");
     };
     assert!(
-        recovery.contains("RECOVERED from FAILING. It succeeded at"),
+        recovery.contains("RECOVERED from FAILING. The job succeeded at"),
         "{recovery}"
     );
     assert_eq!(fleet.notifications(), "");
@@ -337,7 +337,7 @@ fn reminder_comes_after_a_day_and_a_healed_miss_is_reported(fleet: &Fleet) {
     assert!(fleet.dblock("status").text().contains("MISSED"));
     let notifications = fleet.notifications();
     assert!(
-        notifications.contains("no success at Sun 02:00 CET, and at 1 before that"),
+        notifications.contains("no successful run at Sun 02:00 CET, nor at 1 earlier due time"),
         "{notifications}"
     );
     assert_eq!(fleet.notifications(), "");
@@ -477,7 +477,7 @@ fn advice_about_a_pattern_is_given_as_by_status() {
     let fleet = Fleet::embedded();
     for (command, status) in [("alert", 0), ("block", 77), ("unblock", 77)] {
         let output = fleet.dblock(&format!("{command} -v --match '“backup-*”'"));
-        output.code(status).says(&["includes its quotes"]);
+        output.code(status).says(&["includes literal quotes"]);
     }
 }
 

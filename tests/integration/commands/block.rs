@@ -53,7 +53,7 @@ fn a_pattern_blocks_the_known_keys_and_shortens_no_block(fleet: &Fleet) {
     fleet.dblock("acquire --key $K-c --ttl 1h").code(0);
     block().code(0).says(&[
         "2 keys are blocked until",
-        &format!("left alone: {key}-b\n"),
+        &format!("(left unchanged): {key}-b\n"),
         &format!("running jobs): {key}-c\n"),
     ]);
     run("-a").code(75).one_line(&["new disks"]);
@@ -212,7 +212,7 @@ fn a_misspelt_key_stays_unknown_however_often_it_is_blocked() {
         fleet
             .dblock("block reprot")
             .code(0)
-            .one_line(&["this key is unknown"]);
+            .one_line(&["no job is known to use this key"]);
     }
 }
 

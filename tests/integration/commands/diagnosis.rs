@@ -141,7 +141,7 @@ fn doctor_explains_once_and_counts_the_jobs_that_it_leaves_out() {
         &store,
         "doctor",
         0,
-        "\n1 more with problems: dblock status\n",
+        "\n1 more not shown; run 'dblock status' to see all problems\n",
     );
     assert_eq!(text.matches("The locks work").count(), 1, "{text}");
     assert_eq!(text.matches(": FAILING. ").count(), 5, "{text}");
@@ -168,7 +168,7 @@ fn missing_tables_may_need_an_administrator() {
         &store,
         "doctor",
         78,
-        "may not create tables, ask an administrator",
+        "cannot create tables, ask an administrator",
     );
 }
 

@@ -172,7 +172,7 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
     let card = dblock("status k").code(77);
     assert!(card.text().contains("overdue for 1h"), "{}", card.text());
     let check = dblock("status --check").code(2);
-    let printed = "CRITICAL: \"k\" has not succeeded for 2h, due every 1h: NOT TRIED, no host has tried to run it since ";
+    let printed = "CRITICAL: \"k\" is due every 1h, but has not succeeded for 2h: NOT TRIED, no host has tried to run it since ";
     assert!(check.text().starts_with(printed), "{check:?}");
     assert!(check.text().ends_with(" | held=0 expired=0 overdue=1\n"));
     let metrics = dblock("metrics k").code(0);
@@ -190,7 +190,11 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
         assert!(objects[1].get(field).is_some(), "no {field} in {objects}");
     }
     let check = dblock("status --check").code(2);
-    assert!(check.text().contains(", held by "), "{}", check.text());
+    assert!(
+        check.text().contains("the key is held by "),
+        "{}",
+        check.text()
+    );
     holder.signal(SIGKILL);
     holder.wait().signal(SIGKILL);
 

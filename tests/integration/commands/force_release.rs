@@ -67,9 +67,9 @@ fn a_revoked_holder_stops_before_anybody_else_is_granted_the_key(store: &TestSto
     let output = force(store).args(["--reason", "wrong branch"]).run();
     let took = begin.elapsed();
     assert_promise!(!job.is_alive(), "the command has returned before the end");
-    let output = output.code(0).one_line(&["free within", "waiting for"]);
+    let output = output.code(0).one_line(&["waiting up to", "to notice"]);
     let text = output.text();
-    assert!(text.starts_with("stopped: \"k\" of "), "{text}");
+    assert!(text.starts_with("stopped: \"k\" held by "), "{text}");
     assert_eq!(text.lines().count(), 1, "{text}");
     let said = first.wait().code(76);
     // A third of the TTL until the next renewal, plus a quarter as grace. The lease would have
@@ -149,7 +149,7 @@ fn pending_revocation_is_shown(store: &TestStore) {
     let busy = store.run("k").arg("--no-wait").job("echo no").run();
     busy.code(75)
         .stdout("")
-        .one_line(&["left at most, revoked by ", ": by mistake"]);
+        .one_line(&["because it was revoked by ", ": by mistake"]);
     for (command, status) in [("check", 77), ("renew", 77)] {
         let by_hand = store.dblock().args([command, "--key=k", "--owner", &owner]);
         by_hand
@@ -166,7 +166,7 @@ fn pending_revocation_is_shown(store: &TestStore) {
     let second = force(store).args(["--reason", "again"]).start();
     wait::until("it to wait", || {
         let facts = second.facts();
-        wait::check(facts.contains("waiting for"), facts)
+        wait::check(facts.contains("waiting up to"), facts)
     });
     gate.open();
     let output = first.wait().code(0).quiet();
@@ -201,7 +201,7 @@ fn timing_a_row_that_would_last_for_years_is_waited_for_no_longer_than_its_ttl(s
     let acquire = ["acquire", "--ttl", "2s", "--key", "k"];
     store.dblock().args(acquire).run().code(0);
     store.query("UPDATE dblock_lock SET kind = 'run', expire_at = expire_at + 4000000000000");
-    let output = force(store).run().code(0).says(&["free within 1s"]);
+    let output = force(store).run().code(0).says(&["waiting up to 1s"]);
     assert!(output.text().starts_with("expired: "), "{}", output.text());
     assert!(output.took >= Duration::from_secs(2), "{output:?}");
     store.assert_free("k");
@@ -276,7 +276,7 @@ fn all_that_a_host_holds_is_released(store: &TestStore) {
         terminal.line("dblock force-release --host web-9 --now");
         terminal.expect("\n");
         let listed = terminal.expect("Release these 2 locks? Type yes to confirm: ");
-        for key in ["\"b\" of web-9", "\"c\" of web-9"] {
+        for key in ["\"b\" on web-9", "\"c\" on web-9"] {
             assert!(listed.contains(key), "{listed}");
         }
         assert_eq!(listed.matches("may keep running").count(), 2, "{listed}");
@@ -334,11 +334,11 @@ fn holder_may_stop_before_the_confirmation() {
     let command = force(&store).env("DBLOCK_URL", url).start();
     wait::until("it to wait", || {
         let facts = command.facts();
-        wait::check(facts.contains("waiting for"), facts)
+        wait::check(facts.contains("waiting up to"), facts)
     });
     let late = Act::LateAnswer(Duration::from_millis(3500));
     proxy.order(Stage::Look, late, Times::Once);
-    let output = command.wait().code(0).one_line(&["waiting for"]);
+    let output = command.wait().code(0).one_line(&["waiting up to"]);
     assert!(output.text().starts_with("stopped: "), "{output:?}");
     first.wait().code(76).says(&["revoked by "]);
     store.assert_free("k");
@@ -373,10 +373,10 @@ fn the_question_says_what_a_yes_does() {
     };
     let question = asked("dblock force-release k");
     for text in [
-        "\"k\" of web-2 (pid ",
-        "  stops sh -c ",
+        "\"k\" on web-2 (pid ",
+        "  this stops sh -c ",
         " on web-2 (SIGTERM, then SIGKILL)",
-        "  frees the key within 5m, usually in seconds; db-2 is next in line",
+        "  this frees the key within 5m, usually in seconds; db-2 is next in line",
     ] {
         assert!(question.contains(text), "no {text:?} in {question}");
     }
@@ -390,9 +390,12 @@ fn the_question_says_what_a_yes_does() {
     // The last renewal was long ago.
     store.query("UPDATE dblock_lock SET expire_at = expire_at - 200000");
     let question = asked("dblock force-release k");
-    let late = "web-2 has not renewed for 3m 2";
+    let late = "web-2 has not renewed its lease for 3m 2";
     assert!(question.contains(late), "{question}");
-    assert!(question.contains("if it is dead, --now "), "{question}");
+    assert!(
+        question.contains("if that host is dead, --now "),
+        "{question}"
+    );
     terminal.exit();
     waiter.signal(SIGKILL);
     waiter.wait().signal(SIGKILL);
@@ -412,7 +415,7 @@ fn after_ctrl_c_the_revocation_stands_and_the_answer_names_the_next_host() {
     });
     let mut terminal = Terminal::with(&store, DASH);
     terminal.line("dblock force-release k --yes");
-    terminal.expect("waiting for");
+    terminal.expect("waiting up to");
     terminal.key(CTRL_C);
     terminal.expect("the lease stays revoked");
     terminal.prompt();
@@ -420,7 +423,7 @@ fn after_ctrl_c_the_revocation_stands_and_the_answer_names_the_next_host() {
     await_state(&store, "revoked");
 
     terminal.line("dblock force-release k --yes");
-    terminal.expect("waiting for");
+    terminal.expect("waiting up to");
     gates[0].open();
     terminal.expect(&format!("stopped; {host} "));
     assert!(!terminal.prompt().contains("token"));
@@ -437,15 +440,15 @@ fn a_key_that_is_only_blocked_is_unblocked() {
     said.one_line(&["\"k\" is blocked until "]);
     let free = force(&store).run().code(77).stdout("");
     free.one_line(&[
-        "not held but blocked until ",
-        "(disk full): 'dblock unblock k'",
+        "not held, but it is blocked until ",
+        "(disk full); to lift the block, run 'dblock unblock k'",
     ]);
     let acquire = ["acquire", "--key", "other"];
     store.dblock().args(acquire).run().code(0);
     let block = store.dblock().args(["block", "other"]).run().code(0);
     block.one_line(&[
-        "until 'dblock unblock other'; ",
-        " keeps it until it is released",
+        "until you run 'dblock unblock other'; ",
+        " keeps the lock until its lease is released",
     ]);
     let unblock = store.dblock().args(["unblock", "other"]).run().code(0);
     unblock.one_line(&["\"other\" is no longer blocked; "]);
@@ -463,8 +466,8 @@ fn terminal_shows_progress() {
     terminal.line("dblock force-release k");
     terminal.expect("Release \"k\"? Type yes to confirm: ");
     terminal.line("yes");
-    terminal.expect("dblock: free within ");
-    let line = terminal.expect("\r\x1b[2Kdblock: free within ");
+    terminal.expect("dblock: waiting up to ");
+    let line = terminal.expect("\r\x1b[2Kdblock: waiting up to ");
     assert!(line.ends_with('…') && line.chars().count() < 12, "{line:?}");
     let shown = terminal.expect_within(Duration::from_secs(12), "stopped; the lock is free");
     assert!(shown.ends_with("\r\x1b[2K"), "{shown:?}");
@@ -563,7 +566,7 @@ fn assert_dead_session_is_named(store: &TestStore<'_>, lock: &str) {
     let output = dblock("force-release k --now --yes")
         .run()
         .code(0)
-        .says(&["still locks \"k\""]);
+        .says(&["still holds a lock on \"k\""]);
     dblock("run --key k --wait 1s true").run().code(75);
 
     let quoted: Vec<_> = output.stderr.split('\'').collect();

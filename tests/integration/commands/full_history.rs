@@ -12,7 +12,7 @@ fn assert_only_a_lost_failure_is_reported(store: &TestStore, set_full: impl Fn(b
         set_full(true);
         run("k").job("true").run().code(0).quiet();
         let failed = run("k").job("exit 5").run().code(5);
-        failed.one_line(&["\"k\"", "no space for its history", "once a day"]);
+        failed.one_line(&["\"k\"", "no space to record the run", "once a day"]);
         store.assert_free("k");
         let elsewhere = other_store.run("k");
         let elsewhere = elsewhere.env("XDG_STATE_HOME", store.file("state"));

@@ -239,7 +239,7 @@ fn the_success_hook_has_no_effect_under_the_lease_of_an_enclosing_job() {
     let store = TestStore::embedded();
     let inner = "dblock run -k k --reentrant --on-success 'echo hook' -- true";
     let output = store.run("k").job(inner).run().code(0).stdout("");
-    output.one_line(&["--on-success has no effect"]);
+    output.one_line(&["ignoring --on-success"]);
 }
 
 #[test]

@@ -125,12 +125,16 @@ fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
     assert_eq!(site.kinds("01-04 10:00"), NOTHING);
     site.make_store_unavailable();
     let planned = site.only("01-04 10:05", "store-down info");
-    assert_says(&planned.message, &["maintenance until"], &["doctor"]);
+    assert_says(
+        &planned.message,
+        &["maintenance that lasts until"],
+        &["doctor"],
+    );
     assert_eq!(site.kinds("01-04 10:55"), NOTHING);
     let overdue = site.only("01-04 11:05", "store-down critical");
     assert_says(
         &overdue.summary,
-        &["since 10:05", "maintenance ended at"],
+        &["first noticed at 10:05", "maintenance ended at"],
         &[],
     );
     assert_eq!(site.kinds("01-04 11:10"), NOTHING);
@@ -797,8 +801,8 @@ fn the_page_lists_the_runs_that_an_outage_has_cost() {
     let page = site.0.dblock("history --html /dev/stdout").code(0);
     assert_says(
         page.text(),
-        &["no success for the due times from", "01:15", "01:30"],
-        &["No failure is recorded"],
+        &["none of the runs due from", "01:15", "01:30"],
+        &["No failures were recorded"],
     );
 }
 

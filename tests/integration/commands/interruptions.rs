@@ -182,8 +182,9 @@ fn a_second_start_under_tries_is_reported_once(fleet: &Fleet) {
                 "{printed:?}"
             );
             assert!(
-                printed[1]
-                    .starts_with("recovered info RECOVERED from the interruption. It succeeded"),
+                printed[1].starts_with(
+                    "recovered info RECOVERED from the interruption. The job succeeded"
+                ),
                 "{printed:?}"
             );
         } else {

@@ -64,7 +64,7 @@ fn reboot_line_that_finds_the_job_done_is_silent() {
     let at_boot = format!("{} -c \"{line}; exit\"", cron.display());
     store.shell(&at_boot).run().code(0).stdout("").quiet();
     let later = store.shell(&line).run().code(0).stdout("");
-    later.one_line(&["starts do not fit --every"]);
+    later.one_line(&["start times do not match --every"]);
 }
 
 fn line_that_starts_too_often_says_so_once_per_due_time(fleet: &Fleet) {
@@ -73,7 +73,11 @@ fn line_that_starts_too_often_says_so_once_per_due_time(fleet: &Fleet) {
         assert!(at("02:00").runs(NIGHTLY));
         at("02:45").dropped(NIGHTLY).quiet();
         let first = at("03:15").dropped(NIGHTLY);
-        first.one_line(&["did not run here", "starts do not fit --every", "03:15"]);
+        first.one_line(&[
+            "did not run here",
+            "start times do not match --every",
+            "03:15",
+        ]);
         // Another host, and the next start.
         fleet.dropped(NIGHTLY).quiet();
         at("03:30").dropped(NIGHTLY).quiet();
@@ -96,9 +100,9 @@ fn scheduler_in_another_zone_is_named_by_its_offset(fleet: &Fleet) {
     }
     for hour in 19..=22 {
         let start = fleet.at(&format!("01-13 {hour}:00+00")).dropped(line);
-        start.one_line(&["starts do not fit --every", "CRON_TZ="]);
+        start.one_line(&["start times do not match --every", "CRON_TZ="]);
     }
-    fleet.check_says(1, &["the times would match at UTC-05:00"]);
+    fleet.check_says(1, &["the times would match in time zone UTC-05:00"]);
 }
 
 fn copied_line_is_a_second_job(fleet: &Fleet) {
@@ -155,7 +159,7 @@ fn argument_for_each_host_is_mentioned_once_and_raises_no_alarm(fleet: &Fleet) {
     };
     let alert = || fleet.dblock("alert --match $K").code(0);
     night(4).quiet();
-    night(5).one_line(&["may be two jobs", "if they are one job, do nothing"]);
+    night(5).one_line(&["may be two jobs", "if they are the same job, do nothing"]);
     assert!(alert().text().contains("may be two jobs"));
     night(6).quiet();
     alert().stdout("");
@@ -190,10 +194,10 @@ fn each_host_may_start_an_interval_job_at_its_own_minute_but_only_once() {
     let start = |time, host| fleet.at(time).on_host(host, "--every 1h -- echo ran");
     start("01-04 01:03", "web-1").stdout("ran\n");
     start("01-04 01:24", "web-2").stdout("").quiet();
-    start("01-04 01:26", "web-1").one_line(&["starts do not fit --every"]);
+    start("01-04 01:26", "web-1").one_line(&["start times do not match --every"]);
     start("01-04 02:03", "web-1").stdout("ran\n");
     start("01-04 02:13", "web-2").stdout("").quiet();
-    start("01-04 02:24", "web-2").one_line(&["starts do not fit --every"]);
+    start("01-04 02:24", "web-2").one_line(&["start times do not match --every"]);
 }
 
 #[test]
@@ -205,7 +209,7 @@ fn start_after_the_last_try_says_why_it_runs_nothing() {
     start("01-05 02:00").code(75).quiet();
     start("01-05 10:00")
         .code(75)
-        .one_line(&["used up its tries"]);
+        .one_line(&["reached the --tries limit"]);
 }
 
 fn weekday_line_that_pauses_after_the_sunday_line_is_missed(fleet: &Fleet) {
@@ -247,7 +251,7 @@ fn hosts_with_their_own_minutes_disagree_until_they_get_a_grace(fleet: &Fleet) {
         })
     };
     assert_eq!([night(4, ""), night(5, "")], [[true; 2]; 2]);
-    fleet.check_says(1, &["the hosts disagree about the time", "--grace 1h"]);
+    fleet.check_says(1, &["the hosts disagree about the schedule", "--grace 1h"]);
     for day in 6..=8 {
         assert_eq!(night(day, "--grace 1h"), [true, false]);
     }
@@ -263,7 +267,7 @@ fn hosts_in_three_zones_disagree(fleet: &Fleet) {
         }
     }
     assert_eq!(runs, 5);
-    fleet.check_says(1, &["the hosts disagree about the zone"]);
+    fleet.check_says(1, &["the hosts disagree about the time zone"]);
 }
 
 fn start_just_before_its_time_counts_for_it(fleet: &Fleet) {
@@ -357,7 +361,7 @@ fn late_or_rare_starts_do_not_blame_cron(fleet: &Fleet) {
     }
     fleet
         .at("01-11 08:00")
-        .check_says(2, &["would match at UTC+02:00"]);
+        .check_says(2, &["would match in time zone UTC+02:00"]);
 
     // Five fields that start it less often.
     fleet.dblock("retire $K").code(0);
@@ -434,10 +438,10 @@ fn wrong_clock_is_named_and_stops_no_other_host() {
     right.at("01-05 10:05");
     wrong("01-05 16:05").quiet().stdout("ran\n");
     assert!(right.at("01-05 10:10").runs(line));
-    right.check_says(1, &["the clock of", "ahead of the store's"]);
+    right.check_says(1, &["the clock on", "ahead of the store's"]);
     assert!(right.at("01-05 10:15").runs(line));
     let printed = wrong("01-05 16:15").stdout("");
-    printed.one_line(&["the clock of", "ahead of the store's"]);
+    printed.one_line(&["the clock on", "ahead of the store's"]);
     assert!(right.at("01-05 16:05").runs(line));
 }
 
@@ -461,9 +465,9 @@ fn other_reading_of_the_day_fields_is_reported() {
     fleet
         .at("01-18 02:00")
         .dropped(line)
-        .one_line(&["do not fit"]);
+        .one_line(&["do not match"]);
     fleet.at("01-21 02:00").dropped(line).quiet();
-    fleet.check_says(1, &["starts do not fit --every"]);
+    fleet.check_says(1, &["start times do not match --every"]);
 }
 
 #[test]

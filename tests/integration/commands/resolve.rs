@@ -120,7 +120,7 @@ fn the_last_success_from_before_the_schedule_outlasts_a_resolution() {
     fleet.at("01-04 14:05").dblock(RESOLVE).code(0);
 
     let check = fleet.dblock("status --check --max-age 1h $K").code(2);
-    let success = "last success 2021-01-04 09:24";
+    let success = "last success: 2021-01-04 09:24";
     assert!(check.text().contains(success), "{check:?}");
 }
 

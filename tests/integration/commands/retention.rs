@@ -210,7 +210,7 @@ fn existing_store_is_trimmed_only_on_request(store: &TestStore) {
     assert_eq!(count(), "50001");
 
     let request = store.administrator().args(["init", "--trim-history"]);
-    request.run().code(0).says(&["runs delete history"]);
+    request.run().code(0).says(&["deletes history"]);
     // In a cluster, another member may answer, which has not applied the mark yet.
     wait::until("the mark", || {
         wait::check(!suggests(), "doctor suggests it".to_owned())
@@ -250,11 +250,11 @@ fn gc_keeps_the_history_if_a_small_number_in_a_file_has_no_unit() {
         .arg("gc")
         .run()
         .code(0)
-        .one_line(&["no history is deleted", "no unit"]);
+        .one_line(&["no history will be deleted", "no unit"]);
     assert_eq!(left(&store), ["1", "2", "3"]);
     for command in [&["config", "show"][..], &["doctor"]] {
         let shown = configured().args(command).run().code(0);
-        shown.one_line(&["config.toml", "neither runs nor gc", "90d"]);
+        shown.one_line(&["config.toml", "nor 'dblock gc'", "90d"]);
     }
     configured()
         .args(["gc", "--keep", "90"])

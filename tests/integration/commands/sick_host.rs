@@ -91,7 +91,7 @@ fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
     for words in [
         "command false",
         "next due 04:00",
-        "web-1 is preferred",
+        "web-1 is the preferred host",
         task,
         "/usr/share/doc/dblock/docs/tasks.md",
     ] {

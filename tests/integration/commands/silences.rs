@@ -39,7 +39,7 @@ fn a_job_with_a_mismatch_pages_after_its_second_lost_night() {
     assert_silent(fleet.at("01-07 02:55"));
     assert_sends(
         fleet.at("01-07 03:05"),
-        "trouble critical NOT TRIED: it has stopped",
+        "trouble critical NOT TRIED: the job has stopped",
     );
 }
 
@@ -65,7 +65,7 @@ fn another_command_hides_no_lost_night(fleet: &Fleet) {
         fleet.at(&day.replace("02:30", "03:05"));
         assert_sends(
             fleet,
-            "missed warning MISSED: the job itself had no success at 02:00",
+            "missed warning MISSED: the job itself had no successful run at 02:00",
         );
         fleet.dblock("status --check").code(0);
     }
@@ -112,7 +112,7 @@ fn another_command_is_reported_once_although_an_earlier_version_removes_the_reco
     assert!(
         messages()[0][0]
             .summary
-            .contains("the job itself had no success")
+            .contains("the job itself had no successful run")
     );
     // An earlier version removes the warning from the ledger.
     fleet

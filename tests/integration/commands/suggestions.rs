@@ -93,9 +93,13 @@ fn block_says_when_no_job_has_the_key() {
     let store = TestStore::embedded();
     store.run("etl-orders").job("true").run().code(0);
     let block = |key| store.dblock().args(["block", key]).run().code(0);
-    block("etl-ordres").one_line(&["unknown", "did you mean etl-orders?"]);
-    block("etl-*").one_line(&["unknown", "needs --match"]);
-    assert!(!block("etl-orders").stderr_text().contains("unknown"));
+    block("etl-ordres").one_line(&["no job is known to use", "did you mean etl-orders?"]);
+    block("etl-*").one_line(&["no job is known to use", "needs --match"]);
+    assert!(
+        !block("etl-orders")
+            .stderr_text()
+            .contains("no job is known")
+    );
 }
 
 #[test]
@@ -141,7 +145,8 @@ fn commands_name_the_near_key_for_an_unknown_one() {
             .code(0)
             .quiet()
     };
-    history(&["db"]).stdout("nothing is recorded\n\ndb: never seen; did you mean db-0c1d?\n");
+    history(&["db"])
+        .stdout("no history found\n\ndb: dblock has never seen this key; did you mean db-0c1d?\n");
     assert_eq!(history(&["db", "--json"]).json(), serde_json::json!([]));
 }
 

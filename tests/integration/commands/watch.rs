@@ -121,7 +121,7 @@ fn the_screen_outlives_the_database() {
     proxy.pass();
     terminal.expect("2 held.");
     proxy.hold();
-    terminal.expect("s old: waiting for the store");
+    terminal.expect("s ago; waiting for the store");
     terminal.type_text("/x\r");
     terminal.expect("No key contains \"x\".");
     terminal.key(b'q');

@@ -118,7 +118,7 @@ fn a_forced_release_stops_the_script(shell: Shell) {
         let is_alive = held.script.process().is_alive();
         assert_promise!(!is_alive || options == "--now", "the key is free too soon");
         let ended = held.script.wait().signal(Signal::SIGTERM);
-        ended.one_line(&["\"k\" is lost", "sending SIGTERM to process"]);
+        ended.one_line(&["lost the lock on \"k\"", "sending SIGTERM to process"]);
         await_end(held.keeper);
         assert_free(shell);
     }
@@ -293,7 +293,7 @@ fn the_wait_ends_with_the_process() {
     });
     let keeper = keeper_of(&waiter).expect("a keeper");
     process.signal(Signal::SIGKILL);
-    let ended = format!("process {} has ended", process.pid());
+    let ended = format!("process {} has exited", process.pid());
     waiter.wait().code(64).stdout("").says(&[&ended]);
     await_end(keeper);
 }
@@ -318,9 +318,9 @@ fn an_unusable_pid_is_refused_before_the_lock_is_taken() {
     let store = TestStore::embedded();
     store.run("k").job("true").run().code(0);
     for (pid, why) in [
-        ("0", "must be the id of a process"),
-        ("-1", "must be the id of a process"),
-        ("''", "must be the id of a process"),
+        ("0", "must be a process id"),
+        ("-1", "must be a process id"),
+        ("''", "must be a process id"),
         // Above the kernel's highest limit for pids.
         ("4194305", "there is no such process"),
         ("$$", "dblock itself"),
@@ -333,7 +333,7 @@ fn an_unusable_pid_is_refused_before_the_lock_is_taken() {
             let process = Dblock::shell(IDLE).start();
             let call = stranger.args(["dblock", "acquire", "-k", "k", "--while-pid"]);
             let refused = call.arg(process.pid().to_string()).run().code(64);
-            refused.one_line(&["may not signal"]);
+            refused.one_line(&["not allowed to signal"]);
         }
         Err(why) => skipped(&why),
     }

@@ -37,7 +37,7 @@ fn a_path_in_place_of_the_password_leads_to_password_file() {
         let output = show_settings("password = '$PWD/secret'", mode).code(0);
         let printed = [output.text(), output.stderr_text()].concat();
         assert!(
-            printed.contains("use the setting password-file"),
+            printed.contains("use the password-file setting"),
             "{printed}"
         );
         assert!(
@@ -57,10 +57,10 @@ fn an_unknown_section_leads_to_those_that_exist() {
         let output = show_settings(&format!("[{name}]\\nttl = '1m'"), "600");
         output
             .code(78)
-            .one_line(&[&format!("no section [{name}]"), "[run] or [[key]]"]);
+            .one_line(&[&format!("unknown section [{name}]"), "[run] or [[key]]"]);
     }
     let misspelt = show_settings("[[keys]]\\nmatch = '*'", "600");
-    misspelt.code(78).one_line(&["no section", "[[key]]"]);
+    misspelt.code(78).one_line(&["unknown section", "[[key]]"]);
     show_settings("[run]\\nttl = '1m'", "600").code(0);
 }
 
@@ -68,7 +68,7 @@ fn an_unknown_section_leads_to_those_that_exist() {
 fn an_unknown_setting_is_not_taken_for_a_typo() {
     for settings in ["service = true", "[run]\\nservice = true"] {
         let output = show_settings(settings, "600").code(78);
-        output.one_line(&["unknown name 'service'; the names"]);
+        output.one_line(&["unknown name 'service'; the supported names"]);
     }
 }
 
@@ -106,7 +106,10 @@ fn doubtful_urls_are_refused_without_their_password() {
         ("\"mysql://u:s3cret@h/d\"", "quote"),
         ("mysql://u:s3cret@tcp(h:3306)/d", "tcp("),
         ("mysql://u:s3cret@h/d?useSSL=true", "ssl-mode="),
-        ("mysql://u:other@h/d?password=s3cret", "two values"),
+        (
+            "mysql://u:other@h/d?password=s3cret",
+            "two different values",
+        ),
         ("mysql://h/d?user=u;password=s3cret", "'&'"),
         ("mysql://h/d?password=a&s3cret=b", "unknown parameter"),
         ("redis://h:6379,password=s3cret", "'?'"),
@@ -177,7 +180,7 @@ fn doubtful_input_gets_advice_in_a_terminal_and_none_under_cron() {
         ("run -k k --every 1M", "m for minutes"),
         (
             "run -k k --kill-after 5M",
-            "--kill-after 5M counts in months",
+            "--kill-after 5M is read as months",
         ),
         ("run -k k --url 'sqlite:l.db?mode=rwc'", "file's name"),
         ("DBLOCK_URL=sqlite:new.db run -k k", "absolute path"),

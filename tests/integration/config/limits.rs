@@ -71,13 +71,13 @@ fn include_that_is_nested_too_deeply_is_reported() {
         call.arg("--defaults-file").arg(file(first)).run().code(69)
     };
     status(1).one_line(&["cannot reach"]);
-    status(0).says(&["/10 is ignored", "ten deep"]);
+    status(0).says(&["/10 is ignored", "ten levels deep"]);
     for command in ["config show", "doctor"] {
         let call = Dblock::unconfigured().args(command.split(' '));
         let call = call.args(["--url", "mysql://u@127.0.0.1:1/d", "--defaults-file"]);
         call.arg(file(0))
             .run()
-            .says(&["/10 is ignored", "ten deep"]);
+            .says(&["/10 is ignored", "ten levels deep"]);
     }
 }
 
@@ -92,7 +92,7 @@ fn a_circular_include_is_mentioned_only_to_somebody_who_looks() {
         call.arg(&file).run()
     };
     call("status").one_line(&["cannot reach"]);
-    call("config show").one_line(&["is not read again", "ten deep"]);
+    call("config show").one_line(&["is not read again", "ten levels deep"]);
 }
 
 #[test]

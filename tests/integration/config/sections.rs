@@ -93,7 +93,7 @@ fn the_check_remarks_on_a_nightly_entry_only_if_nothing_prevents_a_second_run() 
         (
             "0 2 * * *",
             "--key k --slots 2",
-            Some("one after the other"),
+            Some("one host after another"),
         ),
         ("0 2,14 * * *", "--key k", None),
         ("@reboot", "--key k", None),

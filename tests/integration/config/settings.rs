@@ -228,7 +228,7 @@ fn trailing_newline_of_a_url_is_ignored() {
         .args(["config", "show"])
         .run()
         .code(78)
-        .one_line(&["line end"]);
+        .one_line(&["a newline"]);
 }
 
 /// Calls dblock with a configuration file.
@@ -576,7 +576,8 @@ fn denied_user_learns_who_may_read_the_files() {
     for (line, advice) in [
         (
             format!("{status} --config $FILE"),
-            "only nobody may read it; make the file readable, unless it contains a password",
+            "only nobody may read it; if the file contains no password, make it readable by all \
+             users",
         ),
         (
             format!("DBLOCK_PASSWORD_FILE=$FILE {status} --url mysql://u@127.0.0.1:1/d"),

@@ -130,7 +130,7 @@ fn reentrant_runs_the_command_under_the_lease_that_is_there(store: &TestStore) {
     // Options that need a lease of their own are reported as ignored.
     let script = "exec dblock run -k k --reentrant --timeout 1m --report r -- true";
     let output = outer(store, "k", &[], script).run().code(0);
-    output.one_line(&["warning: --timeout, --report has no effect"]);
+    output.one_line(&["warning: ignoring --timeout, --report"]);
 }
 
 fn reentrant_without_a_run_around_it_acquires(store: &TestStore) {
@@ -247,7 +247,7 @@ fn copied_environment_does_not_prove_a_lease(store: &TestStore) {
         .run()
         .code(75)
         .stdout("")
-        .one_line(&["cannot verify this", "not a descendant of the dblock"]);
+        .one_line(&["cannot verify that job", "not a descendant of the dblock"]);
     let row = store.row("k");
     let copy = store
         .run("k")
@@ -257,7 +257,7 @@ fn copied_environment_does_not_prove_a_lease(store: &TestStore) {
         .run()
         .code(75)
         .stdout("")
-        .one_line(&["cannot verify this", "the path of its lease file"]);
+        .one_line(&["cannot verify that job", "the path of the lease file"]);
     gate.open();
     running.wait().code(0).quiet();
     store.assert_free("k");
@@ -283,7 +283,9 @@ fn slots_must_agree_and_buckets_nest(store: &TestStore) {
         assert_eq!(lines[..3], ["78", "75", "75"]);
         let (around, under) = lines[3].split_once(' ').expect("two slots");
         assert_eq!(around, under);
-        output.says(&["\"k\" is held with --slots 3 by the enclosing job, but --slots 1"]);
+        output.says(&[
+            "\"k\" is held with --slots 3 by the enclosing job, but this command uses --slots 1",
+        ]);
     }
     // Each bucket is a separate lock.
     let bucket = |value: &str| dblock::lock::slot_of(value, 2);
@@ -342,7 +344,7 @@ fn rejects_unreadable_input() {
             let output = call.env("DBLOCK_HELD", &held).run();
             output
                 .code(75)
-                .one_line(&["cannot verify this", "Permission denied"]);
+                .one_line(&["cannot verify that job", "Permission denied"]);
         }
     }
     gate.open();

@@ -313,12 +313,12 @@ fn the_embedded_store_has_no_such_statement() {
     let store = TestStore::embedded();
     let job = "dblock check --print-sql";
     let output = store.run("k").job(job).run().code(64).stdout("");
-    output.one_line(&["--print-sql needs a lock in MySQL, MariaDB or PostgreSQL"]);
+    output.one_line(&["--print-sql requires MySQL, MariaDB or PostgreSQL"]);
     let owner = "00000000-0000-4000-8000-000000000000";
     let check = store.dblock().args(["check", "--print-sql", "--key", "k"]);
     let output = check.args(["--owner", owner]).run().code(64).stdout("");
     output.one_line(&[
-        "SQLite does not support --print-sql, which needs a lock in MySQL, MariaDB or PostgreSQL",
+        "SQLite does not support --print-sql, which requires MySQL, MariaDB or PostgreSQL",
     ]);
 }
 

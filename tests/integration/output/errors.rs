@@ -109,7 +109,9 @@ fn a_notice_fits_the_terminal_and_is_one_line_in_a_log() {
     let screen = Terminal::with(&store, DASH).command(command);
 
     assert!(
-        screen.contains("or is\n  on another key: \"nightly-report\" is free\n"),
+        screen.contains(
+            "has been\n  released, or belongs to a different key; \"nightly-report\" is free\n"
+        ),
         "{screen}"
     );
     store.shell(command).run().code(77).one_line(&[]);
@@ -130,7 +132,7 @@ fn a_run_that_an_outage_has_lost_is_offered_with_its_user_but_not_from_a_dated_r
         let (user, message) = (output.text().trim(), output.stderr_text());
         assert_eq!(message.contains(job), is_offered, "{message}");
         assert_eq!(
-            message.contains(&format!(" as {user}, ")),
+            message.contains(&format!("switch to user {user}, ")),
             is_offered,
             "{message}"
         );

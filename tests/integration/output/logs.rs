@@ -15,7 +15,7 @@ on_one_store!(
 /// The start of each line of a run. Only a server store logs a connection.
 fn steps(store: &TestStore<'_>) -> Vec<&'static str> {
     let mut steps = vec![
-        "asking ",
+        "requesting the lock ",
         "connected to 127.0.0.1:",
         "\"k\" granted with token ",
         "\"k\" renewed in ",

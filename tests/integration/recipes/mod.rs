@@ -567,7 +567,7 @@ fn a_lock_lasts_across_several_ci_jobs() {
     host.store.assert_free("staging");
     run_job("deploy")
         .code(77)
-        .one_line(&["has expired or was released"]);
+        .one_line(&["has expired, has been released"]);
     assert_eq!(host.calls(), "deploy.sh \n");
 
     // A pipeline is cancelled, and somebody notices that in time.

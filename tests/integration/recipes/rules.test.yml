@@ -49,12 +49,12 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: { key: report, severity: critical }
-            exp_annotations: { summary: report does not succeed; see dblock status }
+            exp_annotations: { summary: report is not succeeding; see dblock status }
       - alertname: DblockJobMismatch
         eval_time: 5m
         exp_alerts:
           - exp_labels: { key: sync, severity: warning }
-            exp_annotations: { summary: The starts of sync do not fit its line; see dblock status }
+            exp_annotations: { summary: The start times of sync do not match its schedule; see dblock status }
 
   - name: an older host counts only for the keys that no newer one reports
     interval: 1m
@@ -88,7 +88,7 @@ tests:
         eval_time: 20m
         exp_alerts: &critical
           - exp_labels: { key: report, severity: critical }
-            exp_annotations: { summary: report does not succeed; see dblock status }
+            exp_annotations: { summary: report is not succeeding; see dblock status }
 
   - name: a brief trouble pages nobody, and a page ends 15 minutes after the recovery
     interval: 1m
@@ -118,7 +118,7 @@ tests:
         eval_time: 15m
         exp_alerts: &missed
           - exp_labels: { key: report, severity: warning }
-            exp_annotations: { summary: "report runs again, but has missed a due time; see dblock status" }
+            exp_annotations: { summary: "report is working again, but missed a due time; see dblock status" }
       - { alertname: DblockJobMissed, eval_time: 100m }
       - { alertname: DblockJobMissed, eval_time: 140m, exp_alerts: *missed }
       - { alertname: DblockJobMissed, eval_time: 220m }
@@ -151,4 +151,4 @@ tests:
         eval_time: 110m
         exp_alerts:
           - exp_labels: { env: production, key: report, severity: warning }
-            exp_annotations: { summary: "report runs again, but has missed a due time; see dblock status" }
+            exp_annotations: { summary: "report is working again, but missed a due time; see dblock status" }

@@ -143,7 +143,7 @@ fn the_crashes_of_a_service_are_searched_only_if_its_last_success_is_shown() {
     for (command, words) in [
         ("metrics worker", "dblock_last_success_timestamp_seconds{"),
         ("status worker", "last ok"),
-        ("status --check --max-age 1h worker", "last success 20"),
+        ("status --check --max-age 1h worker", "last success: 20"),
     ] {
         let output = store.dblock().args(command.split(' ')).run();
         assert!(output.text().contains(words), "{output:?}");
@@ -211,7 +211,7 @@ fn a_success_that_the_schedule_does_not_know_is_found(store: &TestStore<'_>) {
 
     let check = ["status", "--check", "--max-age", "1h", "k"];
     let check = store.dblock().args(check).run().code(2);
-    assert!(check.text().contains("last success 20"), "{check:?}");
+    assert!(check.text().contains("last success: 20"), "{check:?}");
 }
 
 #[test]

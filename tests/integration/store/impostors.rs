@@ -126,15 +126,16 @@ fn an_error_in_place_of_a_greeting_may_have_a_state() {
         message: "Host is not allowed",
     };
     let output = answered_by(|mut client| Packet::error(0, &SHUT, true).write(&mut client));
-    output
-        .code(78)
-        .one_line(&["refuses: Host is not allowed (1130)", "create an account"]);
+    output.code(78).one_line(&[
+        "refused the request: Host is not allowed (1130)",
+        "create an account",
+    ]);
 }
 
 #[test]
 fn an_error_of_the_server_comes_with_advice() {
     for (code, status, advice) in [
-        (1047, 69, "list all nodes"),
+        (1047, 69, "add all nodes"),
         (1709, 78, "ROW_FORMAT"),
         (1862, 78, "new password"),
         (12345, 69, "error log"),

@@ -77,7 +77,7 @@ fn a_monitoring_account_reads_it_if_its_mode_allows() {
     change("chown 65534");
     monitor("status k")
         .code(78)
-        .one_line(&["mode 640", "can block"]);
+        .one_line(&["mode to 640", "can block"]);
     change("chmod 640");
     store.run("j").job("true").run().code(0).quiet();
     for command in [
@@ -320,7 +320,7 @@ fn a_failure_that_a_full_disk_keeps_out_of_the_history_is_reported() {
     };
     run.run_long()
         .code(0)
-        .one_line(&["no space for its history"]);
+        .one_line(&["no space to record the run"]);
 }
 
 #[test]
@@ -380,7 +380,9 @@ fn corrupt_file_fails_at_once() {
     let mut pages = fs::read(&path).expect("it is there");
     pages[4096..].fill(0xaa);
     fs::write(&path, pages).expect("a file");
-    run().code(78).one_line(&["is damaged", "move it away"]);
+    run()
+        .code(78)
+        .one_line(&["is damaged", "move the file aside"]);
     delete(&store);
     run().code(0);
 }

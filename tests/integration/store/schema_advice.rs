@@ -35,14 +35,14 @@ const ON_MYSQL: &[Cause] = &[
     ("DROP TABLE dblock_lock", "are missing", Advice::InitWithoutMarks),
     ("DROP TABLE dblock_meta", "are missing", Advice::Init),
     ("DROP TABLE dblock_history", "are missing", Advice::Init),
-    ("DELETE FROM dblock_meta", "no schema version", Advice::Init),
+    ("DELETE FROM dblock_meta", "missing or unsupported", Advice::Init),
     ("ALTER TABLE dblock_lock DROP delay_ms", "lacks the column", Advice::Init),
     ("ALTER TABLE dblock_lock DROP revoke_reason", "lack", Advice::Init),
     ("ALTER TABLE dblock_lock AUTO_INCREMENT=18446744073709551615", "out of tokens", Advice::Init),
 
     ("UPDATE dblock_meta SET value='2' WHERE name='schema_version'", "newer dblock", Advice::Nothing),
-    ("UPDATE dblock_meta SET value='two' WHERE name='schema_version'", "no schema version", Advice::Nothing),
-    ("ALTER TABLE dblock_meta DROP value", "name and value", Advice::Nothing),
+    ("UPDATE dblock_meta SET value='two' WHERE name='schema_version'", "missing or unsupported", Advice::Nothing),
+    ("ALTER TABLE dblock_meta DROP value", "'name' and 'value'", Advice::Nothing),
     ("RENAME TABLE dblock_lock TO behind; CREATE VIEW dblock_lock AS SELECT * FROM behind", "dblock_lock", Advice::Nothing),
     ("ALTER TABLE dblock_lock ENGINE=MEMORY", "InnoDB", Advice::Nothing),
     ("ALTER TABLE dblock_lock MODIFY pid BIGINT NOT NULL", "must be int", Advice::Nothing),
@@ -54,7 +54,7 @@ const ON_MYSQL: &[Cause] = &[
     ("ALTER TABLE dblock_lock DROP PRIMARY KEY", "primary key", Advice::Nothing),
     ("ALTER TABLE dblock_lock DROP PRIMARY KEY, DROP slot", "primary key", Advice::Nothing),
     ("ALTER TABLE dblock_lock ADD UNIQUE KEY (owner_id, slot)", "unique key", Advice::Nothing),
-    ("ALTER TABLE dblock_waiter DROP lock_key", "no column lock_key", Advice::Nothing),
+    ("ALTER TABLE dblock_waiter DROP lock_key", "lock_key is missing", Advice::Nothing),
 ];
 
 #[rustfmt::skip]

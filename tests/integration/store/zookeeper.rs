@@ -250,7 +250,7 @@ fn nodes_belong_to_the_authenticated_user() {
     let url = |user: &str| format!("zookeeper://{user}@127.0.0.1:{port}/apps/locks");
     run(&url("jobs"), &[]).job("true").run().code(0);
     let other = run(&url("other"), &[]).job("true").run().code(78);
-    other.one_line(&["allows no access to /apps/locks/dblock"]);
+    other.one_line(&["denies access to /apps/locks/dblock"]);
 }
 
 #[test]
@@ -303,7 +303,10 @@ fn tls_on_a_plain_port_is_named_as_such() {
     wait::until("a refusal", || {
         let run = run(&url, &["--connect-timeout", "1s"]).job("true").run();
         let printed = run.code(69).stderr;
-        wait::check(printed.contains("does not answer with TLS"), printed)
+        wait::check(
+            printed.contains("did not respond to the TLS handshake"),
+            printed,
+        )
     });
 }
 

@@ -298,7 +298,7 @@ impl Output {
     /// can cause that.
     #[track_caller]
     pub(crate) fn assert_doctor_was_not_slow(&self) {
-        let is_slow = String::from_utf8_lossy(&self.stdout).contains(" answers slowly");
+        let is_slow = String::from_utf8_lossy(&self.stdout).contains(" is responding slowly");
         assert_in_time!(!is_slow, "doctor has found the store slow: {}", self.facts);
     }
 

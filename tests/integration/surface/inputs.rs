@@ -101,7 +101,7 @@ fn settings() {
         let refused = show(&format!("{head}\n0 = 0")).code(78);
         let (_, names) = refused
             .stderr_text()
-            .split_once("supported are ")
+            .split_once("supported names are ")
             .expect("a list of names");
         facts.extend(
             names

@@ -74,7 +74,7 @@ fn run_and_doctor_name_a_call_that_the_kernel_refuses() {
         dblock("run -k k -- echo ran")
             .code(78)
             .stdout("")
-            .one_line(&["the kernel refuses", name]);
+            .one_line(&["the kernel rejected", name]);
         let findings = dblock("doctor --json").code(78).json();
         let mut findings = findings.as_array().into_iter().flatten();
         let guard = findings.find(|it| it["check"] == "guard").expect(name);

@@ -37,17 +37,18 @@ pub(in crate::crontab) fn check_hidden_statuses(
         let mut text = if explained.insert(rule) {
             format!("{}; {}", describe_problem(rule), explanation(rule))
         } else {
-            format!("{}, as above", describe_problem(rule))
+            format!("{} (see the explanation above)", describe_problem(rule))
         };
 
         let entry = entry::corrected_entry(rule, job, &locked, host);
         if let Some(entry) = &entry {
             if entry.contains("***") {
-                text += "; replace each *** with the full text it hides";
+                text += "; secrets are shown as *** in the suggested line, so put the real values \
+                    back in";
             }
             text += match rule {
-                Rule::Ping => "; if it is just a ping, write instead:",
-                _ => "; write instead:",
+                Rule::Ping => "; for a ping, you can use this line instead:",
+                _ => "; use this line instead:",
             };
         }
 
@@ -78,28 +79,34 @@ fn describe_problem(rule: Rule) -> &'static str {
         Rule::Background => "the job runs in the background",
         Rule::Pipe => "a pipe hides the job's exit status",
         Rule::LaterCommand => "dblock sees only the last command's exit status",
-        Rule::Ping => "a failed request would mark the finished job as failed",
-        Rule::CurlWithoutFail => "curl lacks --fail",
+        Rule::Ping => {
+            "the command ends with an HTTP request, so if that request fails, a successful job \
+             would be recorded as failed"
+        }
+        Rule::CurlWithoutFail => "curl is run without --fail",
     }
 }
 
 fn explanation(rule: Rule) -> &'static str {
     match rule {
         Rule::Background => {
-            "its failure then counts as a success, so leave out the &, and under sh use \
-             '>file 2>&1' for '&>file'"
+            "dblock would record a success even if the job fails, so remove the & (in sh, \
+             '&>file' also puts the job in the background; use '>file 2>&1' instead)"
         }
         Rule::Pipe => {
-            "use 'bash -o pipefail -c', or a file in place of a pipe to grep, head or the like"
+            "run the command with 'bash -o pipefail -c' (but if it pipes into a program such as \
+             grep or head, use a temporary file instead of the pipe)"
         }
         Rule::LaterCommand => {
-            "keep the job's status, as in 'job; s=$?; ...; exit $s', or move this into a script"
+            "exit with the job's status, as in 'job; s=$?; ...; exit $s', or move the commands \
+             into a script"
         }
         Rule::Ping => {
-            "if it is only a ping, move it to --on-success, once every host has dblock 0.2.4 or newer"
+            "if the request is only a ping, move it to --on-success (this requires dblock 0.2.4 \
+             or newer on every host)"
         }
         Rule::CurlWithoutFail => {
-            "without that option, an HTTP error such as 500 counts as a success"
+            "add that option, or an HTTP error such as 500 will count as a success"
         }
     }
 }

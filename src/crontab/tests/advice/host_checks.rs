@@ -11,7 +11,7 @@ fn notes_on_checks(text: &str) -> Vec<LineNote> {
 fn two_patterns_count_as_a_check_of_the_host() {
     let table = r"
         ./check || exit 0; ./job                   => check seems to decide
-        cd /srv; [ -f active ] || exit 0; ./job    => a test seems to decide
+        cd /srv; [ -f active ] || exit 0; ./job    => a test in the command seems to decide
         curl -fs db:8008/primary && ./job          => curl seems to decide
         if curl -f db/leader; then ./job; fi       => curl seems to decide
         curl -f db/sync-master-data && ./job       =>
@@ -30,7 +30,7 @@ fn two_patterns_count_as_a_check_of_the_host() {
 fn a_check_is_pointed_out_once_and_not_after_the_user_has_answered() {
     let with_test = converted_entry("test -f /active || exit 0; JOB");
     let table = Table::read(&with_test, None, &FakeHost).expect(&with_test);
-    assert_one_note(&review(&table, &FakeHost), "test of its own", &with_test);
+    assert_one_note(&review(&table, &FakeHost), "checks a condition", &with_test);
     assert_eq!(notes_on_checks(&with_test), []);
 
     let key = with_test[START.len()..].split(' ').next().expect("a key");
@@ -43,7 +43,11 @@ fn a_check_is_pointed_out_once_and_not_after_the_user_has_answered() {
     for text in [by_hand, converted_entry("./check || exit 0; JOB")] {
         let table = Table::read(&text, None, &FakeHost).expect(&text);
         assert_eq!(review(&table, &FakeHost), [], "{text}");
-        assert_one_note(&notes_on_checks(&text), "without dblock", &text);
+        assert_one_note(
+            &notes_on_checks(&text),
+            "remove dblock from the entry",
+            &text,
+        );
     }
 }
 
@@ -54,7 +58,7 @@ fn an_entry_that_would_run_more_often_without_dblock_is_not_advised_to_drop_it()
             format!("0 * * * * dblock run -k k {options} -- sh -c './check || exit 0; ./job'");
         assert_one_note(
             &notes_on_checks(&text),
-            "from running it; see CHECKS",
+            "may skip the job too; see HOST CHECKS",
             &text,
         );
     }
@@ -75,8 +79,8 @@ fn the_advice_to_skip_a_converted_job_says_if_it_would_then_run_more_often() {
             &Table::read(&text, None, &FakeHost).expect(&text),
             &FakeHost,
         );
-        assert_one_note(&notes, "put '# dblock: skip' above it", &text);
-        let warns = notes[0].text.contains("correct its time fields first");
+        assert_one_note(&notes, "put '# dblock: skip' above the line", &text);
+        let warns = notes[0].text.contains("correct its time fields");
         assert_eq!(warns, would_run_more_often, "{text}");
     }
 }
@@ -87,10 +91,10 @@ fn a_check_in_front_of_dblock_is_never_sent_under_the_lock() {
         if ./check; then RUN x; fi                 =>
         cd /srv && if ! ./standby; then RUN x; fi  =>
         if sh -c 'ip a | grep -q v'; then RUN x; fi =>
-        if ip a | grep -q v; then RUN x; fi        => unless a part of it checks the host
-        ./check && RUN x                           => unless a part of it checks the host
-        ./check || exit 0; RUN x                   => unless a part of it checks the host
-        if ./check; then RUN x | gzip; fi          => unless a part of it checks the host";
+        if ip a | grep -q v; then RUN x; fi        => unless part of the command checks which host
+        ./check && RUN x                           => unless part of the command checks which host
+        ./check || exit 0; RUN x                   => unless part of the command checks which host
+        if ./check; then RUN x | gzip; fi          => unless part of the command checks which host";
     for (command, words) in cases(table) {
         let text = format!("0 2 * * * {command}");
         let table = Table::read(&text, None, &FakeHost).expect(&text);

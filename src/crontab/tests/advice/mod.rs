@@ -46,7 +46,7 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         MAILTO=a;b\n*/5 * * * * dblock alert                       => only a comma
         MAILTO=$ADMIN\n*/5 * * * * dblock alert                    => does not expand
         MAILTO=a+x@b.test,c_d@b-e.test\n*/5 * * * * dblock alert   =>
-        */5 * * * * chronic dblock alert                           => start dblock directly
+        */5 * * * * chronic dblock alert                           => without that wrapper
         */5 * * * * chronic dblock alert --command page            =>
         */5 * * * * -n dblock alert                                => remove the -n
         MAILTO=""\n*/5 * * * * dblock alert --command page         =>
@@ -77,7 +77,7 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
 #[test]
 fn a_variable_as_the_program_and_a_long_ttl_are_pointed_out_and_are_no_mistakes() {
     let table = r#"
-        0 2 * * * RUN RAILS_ENV=production /opt/job => write 'env' before RAILS_ENV
+        0 2 * * * RUN RAILS_ENV=production /opt/job => insert 'env' before RAILS_ENV
         0 2 * * * RUN env RAILS_ENV=production /opt/job =>
         0 2 * * * RAILS_ENV=production RUN /opt/job =>
         0 2 * * * RUN /opt/a=b =>
@@ -119,7 +119,7 @@ fn a_variable_that_cron_cannot_read_is_pointed_out_and_is_no_mistake() {
 #[test]
 fn a_zone_that_busybox_ignores_is_pointed_out_and_is_no_mistake() {
     let table = "
-        0 2 * * * dblock run --every 'CRON_TZ=Asia/Tokyo 0 2 * * *' -k k x => write --every '0 2 * * *'
+        0 2 * * * dblock run --every 'CRON_TZ=Asia/Tokyo 0 2 * * *' -k k x => change it to --every '0 2 * * *'
         0 2 * * * dblock run --every '0 2 * * *' -k k x                    => remove CRON_TZ
         0 * * * * dblock run --every 'CRON_TZ=Asia/Tokyo 0 2 * * *' --grace 1d -k k x => remove CRON_TZ";
     for (entry, words) in cases(table) {
@@ -214,7 +214,7 @@ fn the_advice_on_a_shared_flock_names_every_entry() {
     let table = Table::read(&text, None, &FakeHost).expect(&text);
     assert_one_note(
         &check_shared_flocks(&table, |line| line),
-        "those of lines 2, 3",
+        "the jobs on lines 2, 3",
         &text,
     );
 }

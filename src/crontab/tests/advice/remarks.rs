@@ -98,5 +98,8 @@ fn a_command_that_keeps_or_waives_its_status_gets_none() {
 fn a_rule_is_explained_once() {
     let advice = advice_for(&converted_entry("curl a\n0 3 * * * curl b\n"));
     assert!(advice[0].note.text.contains("HTTP error"), "{advice:?}");
-    assert_eq!(advice[1].note.text, "curl lacks --fail, as above");
+    assert_eq!(
+        advice[1].note.text,
+        "curl is run without --fail (see the explanation above)"
+    );
 }

@@ -56,15 +56,15 @@ impl Mistake {
             Self::OwnMinutes | Self::OwnZones => &["the hosts disagree"],
             // The second host, as each naming has it in the journal.
             Self::WrongClock => &[
-                "the clock of host-1 is",
-                "the clock of db2 is",
-                "the clock of accounting-production-wo… is",
-                "the clock of debian is",
+                "the clock on host-1 is",
+                "the clock on db2 is",
+                "the clock on accounting-production-wo… is",
+                "the clock on debian is",
             ],
             Self::HostsAreOff | Self::StoreIsAway | Self::WeekdayLineStops => {
                 &["NOT TRIED", "MISSED"]
             }
-            _ => &["starts do not fit --every"],
+            _ => &["start times do not match --every"],
         }
     }
 }

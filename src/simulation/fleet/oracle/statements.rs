@@ -116,7 +116,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             return Some("a failed run is called interrupted");
         }
     }
-    if text.contains("it succeeded at")
+    if text.contains(" succeeded at ")
+        && text.contains("recovered from")
         && !truth
             .successes()
             .any(|run| run.life.end <= now && text.ends_with(&host_name(run.host)))
@@ -202,7 +203,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
 
 /// Reads the number of due times in the message about a gap.
 fn stated_count(text: &str) -> Option<usize> {
-    let (_, times) = text.split_once("but had no success at ")?;
+    let (_, times) = text.split_once("but had no successful run at ")?;
     let (count, _) = times.split_once(" due times from").unwrap_or(("1", ""));
     count.parse().ok()
 }
@@ -291,7 +292,7 @@ fn check_promises_of_blocks(truth: &Truth<'_>, violations: &mut Violations) {
         };
         let is_promised = match command.job {
             Some(_) => command.output.contains("only postponed"),
-            None => command.output.contains(&format!("{} of ", truth.job.key)),
+            None => command.output.contains(&format!("{} (due ", truth.job.key)),
         };
         // No prediction holds if something else happens to the job.
         let span = command.at - 2 * truth.job.period..block.life.end + truth.job.delay + 2 * MINUTE;

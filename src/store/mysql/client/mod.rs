@@ -279,7 +279,8 @@ impl ReconnectingClient {
             }
             Ok(()) => {
                 self.disconnect();
-                let text = format!("{self} answered {answered} of {expected} statements");
+                let text =
+                    format!("{self} returned results for {answered} of {expected} statements");
                 Some(Unavailable(text))
             }
             Err(error) => Some(self.recover(error, answered >= SESSION_STATEMENT_COUNT)),
@@ -309,7 +310,7 @@ impl ReconnectingClient {
             .with_only_host(self.dialer.host_index());
         Unavailable(match error {
             Some(error) => self.recover(&error, true).to_string(),
-            None => format!("{host} became read-only during the call"),
+            None => format!("{host} became read-only while handling the request"),
         })
     }
 

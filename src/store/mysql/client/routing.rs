@@ -86,7 +86,7 @@ impl ReconnectingClient {
             // read.
             self.reads_replica_until = Some(clock::now() + self.dialer.limits.connect);
             self.add_advice(Some(format!(
-                "this is a replica's data, which may be out of date: {reason}"
+                "using a replica's data, which may be out of date: {reason}"
             )));
         }
         exchange

@@ -69,16 +69,18 @@ fn check_version(facts: &ServerFacts) -> Finding {
     let text = facts.global_value("version").unwrap_or_default();
     let comment = facts.global_value("version_comment").unwrap_or_default();
     let oldest = if facts.is_mariadb() { [10, 5] } else { [5, 7] };
-    Finding::fine("version", format!("{text} ({comment})")).warn_if(
-        facts.is_older_than(oldest),
-        "dblock is not tested with such an old server",
-        "upgrade to MySQL 5.7, MariaDB 10.5 or newer",
-    )
-    .warn_if(
-        text.contains("-TiDB-"),
-        "TiDB's fencing tokens may be out of order, because AUTO_INCREMENT rises only within one node",
-        "do not rely on the order of tokens, or keep the locks in MySQL or MariaDB",
-    )
+    Finding::fine("version", format!("{text} ({comment})"))
+        .warn_if(
+            facts.is_older_than(oldest),
+            "dblock has not been tested with a server this old",
+            "upgrade to at least MySQL 5.7 or MariaDB 10.5",
+        )
+        .warn_if(
+            text.contains("-TiDB-"),
+            "TiDB's fencing tokens may be out of order, because AUTO_INCREMENT values are only \
+         ordered within each node",
+            "do not rely on the order of tokens, or keep the locks in MySQL or MariaDB",
+        )
 }
 
 fn check_writable(facts: &ServerFacts) -> Finding {
@@ -93,7 +95,7 @@ fn check_writable(facts: &ServerFacts) -> Finding {
         WRITABLE,
         format!("{} is on", on.join(", ")),
         "no lock can be acquired here: the server is a replica, or was made read-only",
-        "list the primary in the URL, or all hosts that can become the primary",
+        "put the primary in the URL, or list every host that can become the primary",
     )
 }
 
@@ -116,9 +118,10 @@ fn check_durability(facts: &ServerFacts) -> Finding {
     Finding::fine("durability", seen).warn_if(
         // In a Galera cluster, the other nodes keep what one node loses.
         delays_writes && !is_galera(&facts.values),
-        "a server crash loses the last commits, so a lock can be granted again while the first \
-         job runs",
-        "set innodb_flush_log_at_trx_commit=1; with a binary log, sync_binlog=1",
+        "a server crash loses the last commits, so a lock can be granted to a second job while \
+         the first is still running",
+        "set innodb_flush_log_at_trx_commit=1;\n\
+         if the binary log is enabled, also set sync_binlog=1",
     )
 }
 
@@ -128,27 +131,34 @@ fn check_galera(facts: &ServerFacts) -> Finding {
         .global_value("wsrep_cluster_status")
         .unwrap_or("unknown");
     let size = facts.global_value("wsrep_cluster_size").unwrap_or("?");
-    let seen = format!("Galera, {size} nodes, {status}, wsrep_ready={ready}");
+    let seen = format!("{size}-node Galera cluster (status {status}, wsrep_ready={ready})");
     // An arbitrator counts as a node.
     let voters = facts.number("wsrep_cluster_size");
 
     Finding::fine(CLUSTER, seen)
         .fail_if(
             ready != "ON" || status != "Primary",
-            "the node has lost its cluster and refuses writes",
-            "list all nodes in the URL, and find out why this one is isolated",
+            "the node has lost contact with its cluster and refuses writes",
+            "find out why this node is isolated, and add all nodes to the URL so that dblock can \
+             use another one",
         )
         .warn_if(
             ignores_galera_quorum(facts),
-            "the node keeps running without a majority, so in a network partition both sides \
-             grant the same lock",
+            "the node is configured to keep running without a majority, so in a network partition \
+             both sides can grant the same lock",
             "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
         )
         .warn_if(
             voters.is_some_and(|count| count < 3 || count % 2 == 0),
             match voters {
-                Some(..3) => "if one node fails, no majority is left, and all jobs are stopped",
-                _ => "a 50/50 network split leaves no majority, and all jobs are stopped",
+                Some(..3) => {
+                    "if one node fails, the cluster loses its majority and all jobs are \
+                    stopped"
+                }
+                _ => {
+                    "a 50/50 network split would leave neither side with a majority, which would \
+                    stop all jobs"
+                }
             },
             "run an odd number of nodes, at least three; one may be an arbitrator (garbd)",
         )
@@ -175,7 +185,7 @@ fn check_group(facts: &ServerFacts) -> Finding {
     let mut seen = match member {
         None => format!("{mode}primary; this account cannot see the members"),
         Some(member) => format!(
-            "{} members, {mode}primary; this one is {} and cannot reach {} of them",
+            "{} members, {mode}primary; this member is {}; unreachable members: {}",
             member.members, member.state, member.unreachable
         ),
     };
@@ -192,24 +202,26 @@ fn check_group(facts: &ServerFacts) -> Finding {
     Finding::fine(CLUSTER, format!("Group Replication, {seen}"))
         .fail_if(
             is_isolated,
-            "the member has lost its group and blocks all writers",
-            "list all members in the URL, and find out why this one is isolated",
+            "the member has lost contact with its group and blocks all writes",
+            "find out why this member is isolated, and add all members to the URL so that dblock \
+             can use another one",
         )
         .fail_if(
             is_offline,
             "the member has left its group, or has not caught up",
-            "list all members in the URL, and find out why this one is not online",
+            "find out why this member is not online, and add all members to the URL so that \
+             dblock can use another one",
         )
         .warn_if(
             !is_single,
-            "each member judges leases by its own clock, and resolves conflicting grants only at \
-             commit time",
-            "use a single primary, or point dblock on every host at the same member",
+            "each member uses its own clock to decide when a lease expires, and conflicting locks \
+             are only detected at commit time",
+            "use single-primary mode, or configure dblock on all hosts to use the same member",
         )
         .warn_if(
             is_eventual,
-            "a new primary answers before it has applied all of the old one's commits, so a lease \
-             can seem lost there, and its job is stopped",
+            "after a failover, the new primary serves queries before it has applied all of the \
+             old primary's commits, so a job may be stopped because its lease appears to be lost",
             "set group_replication_consistency=BEFORE_ON_PRIMARY_FAILOVER on all members",
         )
 }
@@ -219,9 +231,9 @@ fn check_connections(facts: &ServerFacts) -> Finding {
     let most = facts.number("max_connections").unwrap_or(u64::MAX);
     Finding::fine("connections", format!("{used} of {most} in use")).warn_if(
         used * 10 >= most.saturating_mul(8),
-        "each running job and up to 64 waiters per key hold a connection; if none is free, leases \
-         cannot be renewed after a connection is lost",
-        "raise max_connections, or find out which clients are using them",
+        "each running job needs a connection, and so does each waiting run (up to 64 per key); if \
+         the server runs out of connections, a job that is disconnected cannot renew its lease",
+        "raise max_connections, or find out what is using the connections",
     )
 }
 
@@ -232,10 +244,10 @@ fn check_contention(facts: &ServerFacts) -> Finding {
     Finding::fine("contention", seen).warn_if(
         // Ordinary handovers explain up to a second.
         waits > 0 && average > 1000,
-        "transactions hold row locks for a long time; any that locks rows of dblock_lock prevents \
-         renewals",
-        "find the long transactions; if many runs compete for one key, spread them with --slots \
-         and --slot-by",
+        "transactions are holding row locks for a long time; if they lock rows of dblock_lock, \
+         leases cannot be renewed",
+        "find the long-running transactions; if many runs compete for one key,\n\
+         spread those runs over several slots with --slots and --slot-by",
     )
 }
 
@@ -243,25 +255,28 @@ fn check_triggers(facts: &ServerFacts) -> Finding {
     if facts.triggers == 0 {
         return Finding::fine("triggers", "none are visible on dblock_lock");
     }
-    let seen = format!("{} triggers on dblock_lock", facts.triggers);
-    let why = "they run for every lock, and can delay it or make it fail";
+    let seen = format!("triggers on dblock_lock: {}", facts.triggers);
+    let why = "triggers run on every lock operation, and can slow it down or make it fail";
     Finding::warning("triggers", seen, why, "drop them")
 }
 
 fn check_foreign_keys(facts: &ServerFacts) -> Finding {
-    let seen = format!("{} foreign keys from or to dblock_lock", facts.foreign_keys);
-    let why = "they can prevent locks from being acquired or released";
+    let seen = format!(
+        "foreign keys to or from dblock_lock: {}",
+        facts.foreign_keys
+    );
+    let why = "foreign keys can prevent locks from being acquired or released";
     Finding::failure("references", seen, why, "drop them")
 }
 
 fn proxy_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "proxy",
-        "two statements reached different server sessions",
-        "a proxy or pool shares connections, so it cannot wake waiters, and may send statements \
-         to a replica",
-        "connect to the server directly, or route dblock's account to the writer without \
-         connection sharing",
+        "one connection was served by two different server sessions",
+        "a proxy or pool is sharing connections between clients, so waiters cannot be woken up, \
+         and statements may be sent to a replica",
+        "connect to the server directly, or configure the proxy to route dblock's account to the \
+         primary without connection sharing",
     )
 }
 
@@ -269,8 +284,8 @@ fn password_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "password",
         "the login works only while the server has the password cached",
-        "after a restart of the server, running jobs are stopped and no new one starts",
-        "use TLS, or set server-public-key-path to a copy of its public_key.pem;\n\
+        "if the server restarts, running jobs are stopped and no new jobs can start",
+        "use TLS, or set server-public-key-path to a copy of the server's public_key.pem;\n\
          on a trusted network, set get-server-public-key = true in config.toml",
     )
 }
@@ -281,7 +296,7 @@ fn check_rights(facts: &ServerFacts) -> Finding {
             "rights",
             hindrance,
             "the account's privileges could not be checked",
-            "see the other findings, and run 'dblock doctor' again",
+            "fix any other problems in this report, then run 'dblock doctor' again",
         );
     }
 
@@ -291,7 +306,7 @@ fn check_rights(facts: &ServerFacts) -> Finding {
         } else if facts.is_mariadb() {
             "the account can use all tables"
         } else {
-            "the account can use the other tables; the test lock checks dblock_lock"
+            "the account can use all tables (dblock_lock is tested separately)"
         };
         return Finding::fine("rights", seen);
     }
@@ -305,11 +320,11 @@ fn check_rights(facts: &ServerFacts) -> Finding {
     let remedy = remedy_for(&facts.unusable);
 
     if !facts.can_use_required_tables() {
-        let why = "no lock can be acquired and released";
+        let why = "dblock cannot acquire and release locks";
         return Finding::failure("rights", seen, why, remedy);
     }
-    let why =
-        "locks work, but waiters are not listed or served in order, or the history is not recorded";
+    let why = "locks work, but the history may not be recorded, and waiters may not be listed or served \
+         in order";
     Finding::warning("rights", seen, why, remedy)
 }
 

@@ -73,8 +73,8 @@ pub(super) fn check_replicas(facts: &ServerFacts) -> Finding {
 
     Finding::fine("replication", seen).warn_if(
         !is_synced && !clustered,
-        "a failover loses commits that the replica has not received, so a lock can be granted \
-         again while the first job runs",
+        "a failover loses commits that the replica has not received, so a lock can be granted to \
+         a second job while the first is still running",
         "enable semi-synchronous replication, or use a cluster; also have the jobs check their \
          fencing tokens when they write",
     )
@@ -84,7 +84,7 @@ pub(super) fn writable_replica_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         REPLICA_CHECK,
         "the server replicates from another server, but is not read-only; no test lock was taken",
-        "dblock treats it as a primary, and a lock that is written to a replica can stop its \
+        "dblock treats this server as a primary, and writing a lock to a replica can break \
          replication",
         "unless this is the server that your applications write to, set read_only=ON on it",
     )
@@ -94,12 +94,12 @@ pub(super) fn short_timeout_finding(facts: &ServerFacts) -> Finding {
     Finding::warning(
         "timeout",
         format!(
-            "a commit may wait {} for a replica, and connect-timeout is {}",
+            "a commit may wait {} for a replica, but connect-timeout is only {}",
             humantime::format_duration(facts.semi_sync_timeout()),
             humantime::format_duration(facts.connect_timeout)
         ),
-        "when the replica stops, a lock can be granted after dblock has given up, so the job does \
-         not run, and its key stays busy for one TTL",
+        "if the replica stops responding, the server may grant a lock after dblock has given up \
+         waiting; the job then does not run, and its key stays busy until the TTL expires",
         "add this at the top of config.toml:\nconnect-timeout = \"30s\"",
     )
 }
@@ -108,8 +108,8 @@ pub(super) fn read_only_exemption_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "account",
         "read_only does not apply to this account",
-        "if a URL with one host leads to a replica, the replica grants locks too, and two runs \
-         can overlap",
+        "if the URL lists only a replica, this account can take a lock there that is already held \
+         on the primary, so two runs can overlap",
         "have the jobs use the account that 'dblock init --print-sql' creates",
     )
 }

@@ -74,11 +74,16 @@ pub(in crate::store::mysql) enum SchemaFault {
 impl SchemaFault {
     /// Returns the error with its remedy. For a wrong collation, it reads the definitions of all tables.
     pub(in crate::store::mysql) fn explain(self, client: &mut ReconnectingClient) -> StoreError {
-        let with_comparison = |text| format!("{text}; compare with 'dblock init --print-sql'");
+        let with_comparison = |text| {
+            format!(
+                "{text}; compare the tables with the output of \
+            'dblock init --print-sql'"
+            )
+        };
         StoreError::Schema(match self {
             Self::NewerVersion(newer) => format!(
-                "the tables have schema version {newer}, and this dblock supports versions up to \
-                 {VERSION}: install a newer dblock"
+                "the tables have schema version {newer}, but this dblock only supports versions \
+                 up to {VERSION}: install a newer dblock"
             ),
             Self::Collation(text) => match collation_statements(client) {
                 Ok(statements) if !statements.is_empty() => {
@@ -132,7 +137,7 @@ pub(in crate::store::mysql) fn judge_schema(
 ) -> Option<Result<MissingColumns, SchemaFault>> {
     // The server's error would advise `dblock init`, which cannot add these columns.
     if exchange.error_code_at(version) == Some(NO_COLUMN) {
-        let text = "the table dblock_meta must have the columns name and value";
+        let text = "the table dblock_meta must have the columns 'name' and 'value'";
         return Some(Err(SchemaFault::Other(text.to_owned())));
     }
 
@@ -208,7 +213,7 @@ pub(in crate::store::mysql) fn check_tokens_not_exhausted(
 const LAST_TOKEN: u64 = u64::MAX - 1000;
 
 fn check_version(found: &StatementResult) -> Result<(), SchemaFault> {
-    let unsupported = "the table dblock_meta has no schema version that this dblock supports";
+    let unsupported = "the schema version in the table dblock_meta is missing or unsupported";
     match found.cell(0) {
         Some(VERSION) => Ok(()),
         Some(newer) if newer > VERSION => Err(SchemaFault::NewerVersion(newer)),
@@ -244,7 +249,8 @@ pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(),
         .find(|column| !column.can_be_left_out())
     {
         return Err(SchemaFault::Other(format!(
-            "the column dblock_lock.{} does not belong to dblock and needs a default value",
+            "the column dblock_lock.{} needs a default value, because it is not part of dblock's \
+             schema and dblock never sets it",
             extra.name
         )));
     }
@@ -265,8 +271,12 @@ pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(),
 fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), SchemaFault> {
     let name = &want.name;
     let shown = &found.definition;
-    let describe =
-        |must: &str| format!("the column dblock_lock.{name} is '{shown}' and must {must}");
+    let describe = |must: &str| {
+        format!(
+            "the column dblock_lock.{name} is defined as '{shown}', but must \
+            {must}"
+        )
+    };
 
     let has_other_type = found.base_type() != want.base_type()
         || found.has_words("UNSIGNED") != want.has_words("UNSIGNED");
@@ -281,7 +291,7 @@ fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<()
     } else if let Some(width) = want.width()
         && found.width().is_some_and(|found| found < width)
     {
-        format!("hold {width} characters")
+        format!("hold at least {width} characters")
     } else if let Some(collation) = want.lost_collation(found, table) {
         let must = format!("have the collation {}", collation.to_ascii_lowercase());
         return Err(SchemaFault::Collation(describe(&must)));
@@ -304,16 +314,16 @@ pub(super) fn check_key(keys: &[String]) -> Result<(), String> {
         .any(|key| key.starts_with("PRIMARYKEY(lock_key,slot)"));
     if !has_primary_key {
         return Err(
-            "the primary key of the table dblock_lock must be (lock_key, slot), or locks are not \
-             exclusive"
+            "the primary key of the table dblock_lock must be (lock_key, slot), because otherwise \
+             locks are not exclusive"
                 .to_owned(),
         );
     }
 
     if let Some(key) = keys.iter().find_map(|key| key.strip_prefix("UNIQUEKEY")) {
         return Err(format!(
-            "the table dblock_lock has the unique key {key}, but must have none besides the primary \
-             key"
+            "the table dblock_lock has the unique key {key}, but the primary key must be its only \
+             unique key"
         ));
     }
     Ok(())

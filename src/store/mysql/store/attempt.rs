@@ -237,7 +237,10 @@ impl MysqlStore {
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
             Ok(_) if self.client.lacks.group == GroupMembership::Member => {
                 self.latest_holders(&request.key).map_err(|error| {
-                    let text = format!("{error}; this member of the group may be behind");
+                    let text = format!(
+                        "{error}; this Group Replication member may be behind the \
+                        rest of the group"
+                    );
                     StoreError::Unavailable(text)
                 })
             }

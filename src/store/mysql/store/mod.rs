@@ -450,8 +450,10 @@ impl SqlStore for MysqlStore {
         let exchange = self.client.exchange(&packet);
 
         if exchange.error_code_at(update) == Some(NO_COLUMN) {
-            let why =
-                format!("the tables lack dblock_history.output: {RUN_INIT} as an administrator");
+            let why = format!(
+                "the column dblock_history.output is missing: {RUN_INIT} as an \
+                    administrator"
+            );
             return Err(StoreError::Schema(why));
         }
         exchange.answer(update).map(drop)

@@ -176,7 +176,7 @@ fn each_certificate_of_a_chain_must_be_for_servers() {
 
 #[test]
 fn the_key_of_a_server_must_be_for_tls() {
-    let refused = Err("is not for TLS servers");
+    let refused = Err("is not valid for use by TLS servers");
     for (usage, expected) in [(DigitalSignature, Ok(())), (CrlSign, refused)] {
         assert_after_change(&[Link::Server], expected, |link| {
             link.params.key_usages = vec![usage]

@@ -201,18 +201,15 @@ fn a_file_that_cannot_be_used_is_an_error() {
     for (parameters, expected) in [
         ("ssl-ca=$DIR/ca.pem", Ok(())),
         ("ssl-ca=$DIR/missing", Err("cannot read")),
-        ("ssl-ca=$DIR/empty", Err("does not contain it")),
-        ("ssl-ca=$DIR/cut.pem", Err("damaged or cut off")),
-        (
-            "ssl-capath=$DIR",
-            Err("with names created by 'openssl rehash'"),
-        ),
+        ("ssl-ca=$DIR/empty", Err("does not contain the")),
+        ("ssl-ca=$DIR/cut.pem", Err("damaged or truncated")),
+        ("ssl-capath=$DIR", Err("run 'openssl rehash'")),
         ("ssl-fplist=$DIR/empty", Err("it is empty")),
         ("ssl-fplist=$DIR/missing", Err("ssl-fplist (the URL)")),
         ("ssl-cert=$DIR/ca.pem&ssl-key=$DIR/ca.key", Ok(())),
         (
             "ssl-cert=$DIR/ca.pem&ssl-key=$DIR/other.key",
-            Err("not the key of ssl-cert"),
+            Err("does not match the certificate"),
         ),
     ] {
         assert_outcome(settings(&files, parameters).map(drop), expected, parameters);

@@ -11,7 +11,7 @@ use crate::store::tls::name::are_equal;
 const ADDRESS: &str = "127.0.0.1";
 const OTHER_HOST: Expected = Err(", not for ");
 const WRONG_FORM: Expected = Err("only in a form that dblock does not accept");
-const NOT_PERMITTED: Expected = Err("may only issue certificates for other names");
+const NOT_PERMITTED: Expected = Err("may only issue certificates for certain names");
 
 fn verify_for(host: &str, server: &Subject, root: &Subject) -> Result<(), String> {
     let tls = settings(&ClientFiles::trusting(root), WITH_CA)?;
@@ -110,7 +110,7 @@ fn a_chain_is_refused_if_its_constraints_cannot_be_checked() {
     chain.root.params.name_constraints = permitting("b.test");
     assert_outcome(
         chain.verify(),
-        Err("which dblock cannot check"),
+        Err("which dblock cannot apply"),
         "constrained",
     );
 }
@@ -158,7 +158,7 @@ fn unreadable_constraints_do_not_count_as_none() {
     chain.root.add_extension(name_constraints, null, false);
     assert_outcome(
         chain.verify(),
-        Err("which dblock cannot check"),
+        Err("which dblock cannot apply"),
         "unreadable",
     );
 }

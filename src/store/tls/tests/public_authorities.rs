@@ -39,7 +39,7 @@ fn verify(server: &Subject) -> Result<(), String> {
 
 #[test]
 fn the_key_of_a_server_must_be_for_tls() {
-    let refused = Err("is not for TLS servers");
+    let refused = Err("is not valid for use by TLS servers");
     for (usage, expected) in [(DigitalSignature, Ok(())), (CrlSign, refused)] {
         let mut server = Subject::server();
         server.params.key_usages = vec![usage];

@@ -11,8 +11,8 @@ use crate::store::tls::Certificate;
 
 const WITH_LISTS: &str = "ssl-ca=$DIR/ca.pem&ssl-crl=$DIR/crl.pem";
 const REVOKED: Expected = Err("has been revoked");
-const NO_LIST: Expected = Err("ssl-crl has no current list");
-const NOT_COVERED: Expected = Err("one is for other certificates, or incomplete");
+const NO_LIST: Expected = Err("ssl-crl has no current revocation list");
+const NOT_COVERED: Expected = Err("is incomplete, or is for other certificates");
 
 // The tags of DER.
 const BOOLEAN: u8 = 1;
@@ -392,7 +392,7 @@ fn lists_that_cannot_be_used_do_not_turn_the_check_off() {
         ("ssl-ca=$DIR/ca.pem&ssl-crlpath=$DIR/missing", NO_LIST),
         (
             "ssl-mode=verify-identity&ssl-crl=$DIR/crl.pem",
-            Err("needs its authority's certificate"),
+            Err("to use a revocation list, set ssl-ca"),
         ),
     ] {
         assert_outcome(connect(&files, parameters, &server), expected, parameters);

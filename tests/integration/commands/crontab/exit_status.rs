@@ -12,7 +12,7 @@ fn suggested_entry(command: &str) -> String {
     let converted = crontab(&[], &format!("{NIGHTLY}{command}\n")).code(0);
     let (_, rest) = converted
         .stderr_text()
-        .split_once("write instead: ")
+        .split_once("use this line instead: ")
         .expect(command);
     let entry = rest.lines().next().unwrap_or_default().to_owned() + "\n";
     let checked = crontab(&["--check", "-v"], converted.text()).code(0);
@@ -100,7 +100,7 @@ fn install_shows_the_entry_to_write_instead_and_converts_as_before() {
         "{NIGHTLY}/opt/dump && curl https://ping.example\n"
     ));
     host.install("--yes").code(0).says(&[
-        "every host has dblock 0.2.4",
+        "dblock 0.2.4 or newer on every host",
         "--on-success 'curl https://ping.example' -- /opt/dump",
     ]);
     let installed = host.read("installed");

@@ -372,7 +372,7 @@ fn jobs_that_share_a_flock_get_a_suggested_replacement() {
         "0 0 * * * flock -w 9 /run/data.lock /opt/import\n@hourly cd /srv && flock /run/data.lock ./reindex\n@daily flock /run/own.lock /opt/other\n",
     );
     let advice = [
-        "line 1: this job and that of line 2",
+        "line 1: this job and the job on line 2",
         "dblock run --key /run/data.lock --wait --",
     ];
     host.shell("crontab -l | dblock crontab")
@@ -383,7 +383,7 @@ fn jobs_that_share_a_flock_get_a_suggested_replacement() {
     assert_eq!(
         installed
             .stderr_text()
-            .matches("does not keep them apart")
+            .matches("stop them from overlapping")
             .count(),
         1
     );

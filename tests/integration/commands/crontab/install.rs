@@ -148,7 +148,7 @@ fn a_comment_that_undoes_an_edit_is_pointed_out() {
         let line = installed.lines().last().expect("the job");
         assert!(line.contains(comment), "{line}");
         first.says(&[&format!(
-            "line 2 becomes: {line}: the comment above it overrides"
+            "line 2 becomes: {line}: the '# dblock:' comment above this line"
         )]);
         let second = host.install("--yes").code(0);
         assert!(!second.stderr_text().contains("becomes"), "{second:?}");
@@ -236,7 +236,7 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
     let host = Host::new(&format!("{REPORT}{LOGS}@daily /opt/other.sh\n"));
     let answers = [
         ("[ONE/every] ", "n"),
-        ("Type one, every, or numbers", "1"),
+        ("Type 'one', 'every', or line numbers", "1"),
         ("[EVERY/one] ", "ONE"),
         ("[NO/yes] ", "y"),
         (OUTPUT, "no"),
@@ -298,9 +298,9 @@ fn a_job_that_cannot_be_declared_is_named() {
     ));
     let remarks = [
         "declared: 1",
-        "ine 1: a job is not declared",
-        "ine 2: a job is not declared",
-        "ine 3: a job is not declared",
+        "ine 1: a job on this line was not declared",
+        "ine 2: a job on this line was not declared",
+        "ine 3: a job on this line was not declared",
     ];
     host.install("--yes").code(0).says(&remarks);
     let declare = host.shell("crontab -l | dblock crontab --declare");
@@ -355,10 +355,10 @@ fn nothing_changes_unless_cron_can_use_the_store() {
     // The password is only in a variable of the caller's.
     host.install("--yes")
         .code(78)
-        .says(&["unchanged", "cron could not"]);
+        .says(&["unchanged", "cron would not be able"]);
     let url = format!("url = '{}'\npassword = '{PASSWORD}'\n", host.store.url());
     for (settings, status, words) in [
-        ("", 78, "does not pass your variables on"),
+        ("", 78, "does not pass your environment variables"),
         (
             "url = 'redis://127.0.0.1:1'\nconnect-timeout = '0.2s'",
             69,
@@ -427,7 +427,7 @@ fn mistakes_leave_the_crontab_as_it_was() {
     fs::remove_file(host.file("installed")).expect("no crontab");
     host.install("--yes")
         .code(78)
-        .one_line(&["no crontab for you", "name it after --install"]);
+        .one_line(&["no crontab for you", "use --install FILE"]);
     assert!(!host.file("installed").exists());
 }
 
@@ -441,7 +441,7 @@ fn under_sudo_the_advice_is_to_run_it_as_the_owner_of_the_jobs() {
     );
     host.install("--yes")
         .code(78)
-        .one_line(&["this is root's crontab", "without sudo"]);
+        .one_line(&["no crontab for root", "without sudo"]);
 
     host.write("crontab", CRONTAB, 0o755);
     host.install("--yes").code(0);
@@ -525,7 +525,7 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
 
     host.install("--yes cron.d/app")
         .code(78)
-        .says(&["jobs of nobody"]);
+        .says(&["jobs of user nobody"]);
     assert_eq!(host.read("cron.d/app"), crontab);
 
     // Root has no use for the advice to be root.
@@ -536,14 +536,15 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
     host.install("--yes --format system with-settings")
         .code(78)
         .one_line(&[
-            "only root may read it; make the file readable, unless it contains a password",
-            "in that case, give only the jobs' user access to it",
+            "only root may read it; if the file contains no password, make it readable by all \
+             users",
+            "otherwise, make it readable only by the user who runs the jobs",
         ]);
     // Nor can a line of a crontab become another user.
     chown(public_file("config.toml"), Some(1), None).expect("another owner");
     host.install("--yes --format system with-settings")
         .code(78)
-        .one_line(&["in that case, give nobody access to it"]);
+        .one_line(&["otherwise, grant access to user nobody"]);
 
     chown(public_file("locks"), Some(nobody.uid.as_raw()), None).expect("another owner");
     host.install("--yes cron.d/app").code(0);

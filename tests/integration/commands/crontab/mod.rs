@@ -335,7 +335,7 @@ fn declaration_names_the_jobs_that_are_gone(fleet: &Fleet) {
     let again = fleet.declare(&kept).stdout(&kept);
     let (_, retire) = again
         .stderr_text()
-        .split_once("if it is gone, run: ")
+        .split_once("if none does, run: ")
         .expect("a suggestion");
     let retire = retire.lines().next().expect("a line");
     assert!(retire.contains("-gone-"), "{retire}");
@@ -409,7 +409,7 @@ fn no_suggested_key_and_no_warning_has_the_secret_of_a_query() {
         ),
         (
             "0 * * * * php /srv/cron.php?key=sesame",
-            "if 'dblock status' lists that key",
+            "If 'dblock status' lists the old key",
         ),
     ] {
         let output = crontab(&[], &format!("{entry}\n")).code(0);

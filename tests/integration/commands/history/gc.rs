@@ -34,7 +34,7 @@ fn gc_removes_and_records_expired_leases(store: &TestStore) {
     assert_eq!(rows().len(), 7);
     let output = gc();
     let text = output.text();
-    assert!(text.starts_with("expired: \"crashed\" of "), "{text}");
+    assert!(text.starts_with("expired: \"crashed\" held by "), "{text}");
     assert_eq!(text.lines().count(), 1, "{text}");
     assert_eq!(rows().concat(), ["held", "kept", "long"]);
     let entry = only(store, "crashed");

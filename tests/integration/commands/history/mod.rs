@@ -232,7 +232,7 @@ fn the_history_is_followed(store: &TestStore) {
         let line = one.lines(2).remove(1);
         if number == 0 {
             assert!(
-                line.contains("\"after\" of ") && line.contains("failed (4)"),
+                line.contains("\"after\" (") && line.contains("failed (4)"),
                 "{line}"
             );
         } else {
@@ -266,7 +266,7 @@ fn the_table_is_read_at_a_glance(store: &TestStore) {
         let history = store.dblock().arg("history").args(options);
         history.run().code(0).quiet().text().to_owned()
     };
-    assert_eq!(table(&[]), "nothing is recorded\n");
+    assert_eq!(table(&[]), "no history found\n");
     store.run("report").job("true").run().code(0).quiet();
     store.run("report").job("exit 3").run().code(3).quiet();
     let text = table(&[]);
@@ -312,7 +312,7 @@ fn the_table_ends_with_what_keeps_a_key_busy(store: &TestStore) {
         let held = end.lines().find(|line| line.starts_with("k: held for "));
         let held = held.unwrap_or_else(|| panic!("no holder in {end}"));
         assert!(
-            held.ends_with("; 2 attempts skipped since the last grant"),
+            held.ends_with("; 2 attempts skipped since the lock was last acquired"),
             "{held}"
         );
         assert_eq!(end.contains("shut: blocked by "), is_all, "{end}");
@@ -351,7 +351,7 @@ fn draws_a_timeline(store: &TestStore) {
         let history = store.dblock().arg("history").args(options);
         history.run().code(0).quiet().text().to_owned()
     };
-    assert_eq!(draw(&["--timeline"]), "nothing is recorded\n");
+    assert_eq!(draw(&["--timeline"]), "no history found\n");
     make_history(store);
     let text = draw(&["--timeline"]);
     // Which marks, and how many leases, failures and skips.
@@ -394,7 +394,7 @@ fn writes_html_report(store: &TestStore) {
         history.run().code(0).quiet().stdout("");
         fs::read_to_string(&file).expect("the page is there")
     };
-    assert!(write().contains("Nothing is recorded."));
+    assert!(write().contains("No history found."));
     make_history(store);
     let page = write();
     for text in [

@@ -31,13 +31,15 @@ fn status_check_names_the_problem(store: &TestStore) {
     );
     store.query("UPDATE dblock_history SET ended_at = ended_at - 27 * 3600000");
     let output = check(&aged).code(2);
-    let old = "CRITICAL: \"report\" has not succeeded in the last 1d 2h, last success 20";
+    let old = "CRITICAL: \"report\" has not succeeded in the last 1d 2h (last success: 20";
     assert!(output.text().starts_with(old), "{output:?}");
 
     crash(store, "crashed");
     let output = check(&[]).code(1);
     assert!(
-        output.text().starts_with("WARNING: \"crashed\" of "),
+        output
+            .text()
+            .starts_with("WARNING: the lease on \"crashed\" held by "),
         "{output:?}"
     );
     assert_eq!(output.text().lines().count(), 1);

@@ -353,8 +353,8 @@ fn a_busy_key_names_its_holder(store: &TestStore) {
             host.to_str().expect("UTF-8"),
             &format!("pid {pid}"),
             &user,
-            ", alive ",
-            " ago, running ",
+            ", which was alive ",
+            " ago and is running ",
             "use --wait to wait for it, or see 'dblock status k'",
         ]);
         assert!(!marker.exists(), "the job was started");
@@ -699,7 +699,7 @@ fn a_hook_without_its_quotes_is_pointed_out() {
     let store = TestStore::embedded();
     let run = |words: &str| store.run("k").args(words.split(' ')).run();
     let advised = run("--verbose --on-failure nice true -- job").code(0);
-    advised.says(&["--on-failure takes one word, so the next word runs as the job"]);
+    advised.says(&["--on-failure takes only one argument, so the next word is run as the job"]);
     let missing = run("--on-success sh ./no-ping -- job").code(127);
     missing.one_line(&["if that word belongs to --on-success"]);
     // This may be right as it is, so cron has nothing to mail.

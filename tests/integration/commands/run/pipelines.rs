@@ -55,7 +55,7 @@ fn status_shows_what_a_key_remembers(host: &Host) {
             .code(0);
     }
     let shown = card();
-    for line in ["  --once    done ", "  --order   50 started "] {
+    for line in ["  --once    done ", "  --order   run 50 started "] {
         assert!(
             shown.contains(line) && !shown.contains("never seen"),
             "{shown}"
@@ -198,7 +198,7 @@ fn builds_in_random_order_never_go_back(host: &Host) {
         if status(&output) == 0 {
             ran.push(number);
         } else {
-            output.code(79).one_line(&["overtaken"]);
+            output.code(79).one_line(&["a newer run"]);
         }
     }
     ran.sort_unstable();
@@ -227,7 +227,7 @@ fn waiting_writer_goes_before_later_readers(host: &Host) {
     let writer = start("", "writer");
     host.await_waiters("k", 1);
     let late = host.call("run -k k --shared true").run().code(75);
-    late.one_line(&["once its shared holders have finished"]);
+    late.one_line(&["once the shared holders have finished"]);
     let rows = host.ok("status k --json").json();
     let shared = rows.as_array().expect("rows").iter();
     assert_eq!(Vec::from_iter(shared.map(|row| &row["shared"])), [true; 2]);
@@ -343,7 +343,7 @@ fn job_cannot_turn_its_shared_lock_into_an_exclusive_one() {
     let inner = |options: &str| format!("dblock run -k k --reentrant {options} -- echo ran");
     outer().job(&inner("--shared")).run().stdout("ran\n");
     let refused = outer().job(&inner("--wait")).run().code(75);
-    refused.one_line(&["shared by the enclosing job"]);
+    refused.one_line(&["in shared mode by the enclosing job"]);
 }
 
 #[test]

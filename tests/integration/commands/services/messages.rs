@@ -114,6 +114,6 @@ fn the_card_says_once_since_when_a_service_is_down() {
         let status = format!("DONT_FAKE_MONOTONIC=1 faketime -f {clock} dblock status k");
         let card = store.shell(&status).run();
         assert_eq!(card.text().contains("DOWN"), is_down, "{card:?}");
-        assert_eq!(card.text().matches("ot up since").count(), 1, "{card:?}");
+        assert_eq!(card.text().matches("up since").count(), 1, "{card:?}");
     }
 }

@@ -44,7 +44,7 @@ fn a_service_is_listed_until_it_is_retired(host: &Host) {
         (&row["kind"], &row["state"]),
         (&"service".into(), &"stopped".into())
     );
-    assert!(host.ok("status").text().contains("a service, last on"));
+    assert!(host.ok("status").text().contains("service last ran on"));
     host.ok("status --keys").stdout("k\n");
     host.ok("block --match * --for 1h");
     host.assert_busy("-k k");

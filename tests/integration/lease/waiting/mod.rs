@@ -172,7 +172,10 @@ fn long_wait_names_the_holder() {
     assert!(lines[0].contains("waiting at position 2 of 2"), "{lines:?}");
     // It has slept since it read the key, so it cannot know how long the lease has been held.
     let is_current = (29..60).any(|age| lines[0].contains(&format!("held for {age}s")));
-    assert!(is_current || lines[0].contains("as last seen"), "{lines:?}");
+    assert!(
+        is_current || lines[0].contains("when last seen"),
+        "{lines:?}"
+    );
     assert!(!lines[1].contains("waiting"), "{lines:?}");
     gate.open();
     holder.wait().code(0).quiet();

@@ -32,7 +32,7 @@ fn new_crontab() -> impl Iterator<Item = &'static str> {
 fn outline(refusal: &str) -> Option<(&str, &str)> {
     Some((
         refusal.split_once(" for ")?.0,
-        refusal.split_once(" ago, ")?.1,
+        refusal.split_once(" ago and ")?.1,
     ))
 }
 

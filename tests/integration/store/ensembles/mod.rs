@@ -160,7 +160,7 @@ fn the_doctor_counts_voters(ensemble: &Ensemble) {
     let doctor = dblock(&ensemble.url(&[0])).args(["doctor", "--json"]);
     let found = doctor.run().json();
     let mut all = found.as_array().expect("findings").iter();
-    let is_fine = all.any(|one| one["seen"] == "3 voting" && one["severity"] == "ok");
+    let is_fine = all.any(|one| one["seen"] == "voting servers: 3" && one["severity"] == "ok");
     assert!(is_fine, "{found}");
 }
 

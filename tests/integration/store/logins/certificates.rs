@@ -73,7 +73,7 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "cn-narrow",
         "narrow",
-        "add DNS:localhost to its subjectAltName",
+        "add DNS:localhost to the certificate's subjectAltName",
     ),
     ("v1", "der", ""),
     ("v1", "glued", ""),

@@ -115,18 +115,18 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("by-new", "new", "", "'new', which is not valid yet", Agree),
     ("by-old-mid", "ca old-mid", "", "'old-mid', which has expired", Agree),
     ("by-old-mid old-mid", "ca", "", "'old-mid', which has expired", Agree),
-    ("by-sub sub", "zero", "", "'zero', which allows fewer", Agree),
-    ("by-sub", "zero sub", "", "'zero', which allows fewer", Agree),
+    ("by-sub sub", "zero", "", "'zero', which does not allow this many", Agree),
+    ("by-sub", "zero sub", "", "'zero', which does not allow this many", Agree),
     ("by-narrow-mid narrow-mid", "narrow", "", "'narrow', which may only issue", Agree),
     ("by-narrow-mid", "narrow narrow-mid", "", "'narrow', which may only issue", Agree),
     ("by-wide", "wide", "", "", Agree),
     ("v1-wide", "wide", "", "nameConstraints", Differ(BOTH, "stricter: nothing holds a common name to the constraints")),
-    ("by-clients", "ca clients", "", "'clients', which is not for servers", Agree),
+    ("by-clients", "ca clients", "", "'clients', which is not valid for use by servers", Agree),
     ("by-no-sign no-sign", "ca", "", "lacks keyCertSign", Agree),
     ("by-peer", "peer", "", "'peer', which is not a certificate authority", Agree),
     ("by-v1-root", "v1-root", "", "", Agree),
-    ("signing", "ca", "", "'signing' is not for TLS servers", Agree),
-    ("client", "ca", "", "'client' is not for servers", Agree),
+    ("signing", "ca", "", "'signing' is not valid for use by TLS servers", Agree),
+    ("client", "ca", "", "'client' is not valid for use by servers", Agree),
     ("odd", "ca", "", "unknown critical extension", Agree),
     ("also-ca", "ca", "", "", Agree),
     ("v1 mid", "ca", "", "", Agree),
@@ -137,24 +137,24 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("by-ca", "ca", "leaf.crl", "'by-ca' has been revoked", Agree),
     ("by-mid mid", "ca", "none.crl own.crl", "", Agree),
     ("by-mid mid", "ca", "mid.crl own.crl", "'mid', which has been revoked", Agree),
-    ("by-mid mid", "ca", "none.crl", "no current list from 'mid'", Agree),
-    ("by-ca", "ca", "other.crl", "no current list from 'ca'", Agree),
-    ("by-ca", "ca", "stale.crl", "no current list from 'ca'", Agree),
-    ("by-ca", "ca", "cas.crl", "one is for other certificates", Agree),
+    ("by-mid mid", "ca", "none.crl", "no current revocation list from 'mid'", Agree),
+    ("by-ca", "ca", "other.crl", "no current revocation list from 'ca'", Agree),
+    ("by-ca", "ca", "stale.crl", "no current revocation list from 'ca'", Agree),
+    ("by-ca", "ca", "cas.crl", "is for other certificates", Agree),
     ("by-ca", "ca", "cas.crl users.crl", "", Agree),
     ("by-mid mid", "ca", "users.crl own.crl", "'mid', which may have been revoked", Agree),
-    ("by-ca", "ca", "some.crl", "or incomplete", Agree),
-    ("by-ca", "ca", "delta.crl", "or incomplete", Vary),
-    ("by-ca", "ca", "odd.crl", "or incomplete", Agree),
+    ("by-ca", "ca", "some.crl", "is incomplete", Agree),
+    ("by-ca", "ca", "delta.crl", "is incomplete", Vary),
+    ("by-ca", "ca", "odd.crl", "is incomplete", Agree),
     ("pointed", "ca", "here.crl cas.crl", "", Agree),
-    ("pointed", "ca", "there.crl cas.crl", "one is for other certificates", Agree),
+    ("pointed", "ca", "there.crl cas.crl", "is for other certificates", Agree),
     ("by-mid mid", "ca none.crl", "own.crl", "", Agree),
     ("by-mid mid", "ca mid.crl", "own.crl", "'mid', which has been revoked", Agree),
     ("by-ca", "ca leaf.crl", "", "", Agree),
     ("by-printable", "ca", "", "", Agree),
     ("by-capitals", "ca", "none.crl", "", Agree),
     ("one-reason", "ca", "none.crl one-reason.crl", "has been revoked", Agree),
-    ("by-teletex-mid teletex-mid", "teletex", "", "'Müller-root', which allows fewer", Agree),
+    ("by-teletex-mid teletex-mid", "teletex", "", "'Müller-root', which does not allow this many", Agree),
     ("policy-odd", "ca", "", "unknown critical extension", Agree),
     ("by-ca", "ca", "users.crl", "", Differ(BOTH, "laxer: a root needs no list that clears itself")),
     ("policy", "ca", "", "", Agree),
@@ -201,7 +201,7 @@ fn compare(
     let beside_a_name = if vendor == "psql" {
         ""
     } else {
-        "add IP:127.0.0.1 to its subjectAltName"
+        "add IP:127.0.0.1 to the certificate's subjectAltName"
     };
     let named = ("named", "ca", "", beside_a_name, Agree);
     let mut wrong = Vec::new();
@@ -221,7 +221,7 @@ fn compare(
         let (expected, words) = match (vendor, *sent, *refusal) {
             (_, _, "") => (0, ""),
             // The server cannot use these two, and ends the handshake before dblock sees them.
-            ("mariadb", "signing" | "by-p521", _) => (69, "it refuses the handshake"),
+            ("mariadb", "signing" | "by-p521", _) => (69, "refused the handshake"),
             (_, _, words) => (78, words),
         };
         let is_right = status(&own) == expected && own.stderr_text().contains(words);

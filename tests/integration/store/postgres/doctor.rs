@@ -50,7 +50,7 @@ impl Report {
 /// Runs the statements of a remedy.
 #[track_caller]
 fn follow(database: &Database<'_>, remedy: &str) {
-    database.query(remedy.split_once('\n').expect("statements").1);
+    database.query(remedy.split_once(":\n").expect("statements").1);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_sound_server_has_no_complaints_with_or_without_a_pool() {
     for mode in Mode::ALL {
         let pool = Pool::start(&server, mode);
         let pooled = Report::of(&database.url_at(pool.port())).sound();
-        pooled.has("ok", "pool", "waiters poll");
+        pooled.has("ok", "pool", "poll for the lock");
         // Two routes to one server are not two primaries.
         Report::of(&database.url_over(&[pool.port(), server.port()])).sound();
     }
@@ -179,7 +179,7 @@ fn hidden_statistics_do_not_stop_the_examination() {
          REVOKE ALL ON FUNCTION pg_control_system FROM PUBLIC",
     );
     let report = Report::of(&database.url());
-    report.has("warning", "replication", "cannot see");
+    report.has("warning", "replication", "cannot check");
     report.has("ok", "schema", "");
     assert!(report.0.iter().any(|one| one["check"] == "latency"));
 }
@@ -190,7 +190,11 @@ fn old_transactions_and_a_wrong_clock_are_named() {
     let server = Postgres::start_under(&clock, "UTC");
     let database = Database::new(&server);
     let mut own = database.connect_as_user();
-    let process = format!("process {} of {}, for 72", own.pid(), database.user());
+    let process = format!(
+        "process {} of {}, whose transaction has been open for 72",
+        own.pid(),
+        database.user()
+    );
     own.query("BEGIN; SELECT txid_current()");
     Report::of(&database.url()).has("ok", "transactions", "");
     clock.set_offset_ms(7_200_000);

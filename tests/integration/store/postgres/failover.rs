@@ -150,7 +150,7 @@ fn a_commit_that_the_synchronous_standby_lacks_neither_grants_nor_renews() {
     wait::until("the run to name the cause", || {
         wait::check(
             next.facts()
-                .contains("s: waiting for a synchronous standby"),
+                .contains("activity: waiting for a synchronous standby"),
             next.facts(),
         )
     });

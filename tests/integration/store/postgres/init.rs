@@ -133,11 +133,11 @@ fn a_table_that_might_not_exclude_is_refused() {
         ("SET UNLOGGED", "UNLOGGED"),
         ("ENABLE ROW LEVEL SECURITY", "row security"),
         ("DROP CONSTRAINT lock_pkey", "are not exclusive"),
-        ("DROP CONSTRAINT lock_lock_key_slot_owner_id_key", "fence"),
+        ("DROP CONSTRAINT lock_lock_key_slot_owner_id_key", "fencing"),
         (
             "DROP CONSTRAINT lock_lock_key_slot_owner_id_key, \
              ADD UNIQUE (lock_key, slot, owner_id) DEFERRABLE",
-            "fence",
+            "fencing",
         ),
         (
             "RENAME TO plain; \

@@ -78,7 +78,7 @@ fn each_sslmode_checks_what_it_does_for_psql() {
         ("require&channel_binding=require", None),
         ("require&sslrootcert=~/own", None),
         ("require&sslrootcert=~/other", Some("unknown authority")),
-        ("verify-ca", Some("needs the authority")),
+        ("verify-ca", Some("needs a CA certificate")),
         ("verify-ca&sslrootcert=~/own", None),
         ("verify-full&sslrootcert=~/own", Some("is for localhost")),
         ("verify-full&sslrootcert=~/own&host=localhost", None),
@@ -233,7 +233,7 @@ fn the_password_file_is_matched_for_each_host() {
     write(&file, &lines, 0o644);
     as_psql(&url, &[home])
         .code(78)
-        .says(&["chmod 600", "asks for the password"]);
+        .says(&["chmod 600", "requires a password"]);
 }
 
 #[test]
@@ -262,14 +262,14 @@ fn the_variables_of_psql_fill_gaps_and_reach_no_other_store() {
         .env("PGSERVICE", "s")
         .run()
         .code(78)
-        .one_line(&["PGSERVICE", "name the host"]);
+        .one_line(&["PGSERVICE", "specify the host"]);
 
     let file = tempfile::NamedTempFile::new().expect("a file");
     write(file.path(), "url = 'postgres://'", 0o600);
     let shared = job()
         .env_remove("DBLOCK_URL")
         .env("DBLOCK_CONFIG", file.path());
-    shared.run().code(0).one_line(&["PGHOST decides"]);
+    shared.run().code(0).one_line(&["PGHOST determines"]);
 
     for (url, count) in [
         ("postgres://", variables.len()),
@@ -304,7 +304,7 @@ fn a_refusal_says_what_to_do_even_through_a_pool() {
         let url = database.url_at(port);
         as_psql(&url, &[("PGPASSWORD", "wrong")])
             .code(78)
-            .one_line(&["check the user and the password"]);
+            .one_line(&["check the user name and password"]);
         run(&url, KNOWN)
             .code(78)
             .one_line(&["does not exist", "dblock init"]);
@@ -326,7 +326,7 @@ fn a_refusal_says_what_to_do_even_through_a_pool() {
     let (url, name) = (format!("{}_latin", database.url()), database.name());
     as_psql(&url, KNOWN)
         .code(78)
-        .one_line(&["3D000", "create it"]);
+        .one_line(&["3D000", "create the database"]);
     database.query(&format!(
         "CREATE DATABASE {name}_latin ENCODING 'LATIN1' TEMPLATE template0"
     ));
@@ -405,7 +405,7 @@ fn timing_accepts_the_same_input_as_libpq() {
     let doctor = dblock(&format!("{url}?schema=app"), KNOWN)
         .arg("doctor")
         .run();
-    doctor.code(0).says(&["does not separate locks"]);
+    doctor.code(0).says(&["share the same locks"]);
 
     // Servers before version 16 cannot make such a verifier themselves.
     server.query(&format!("ALTER ROLE {user} PASSWORD '{SLOW_VERIFIER}'"));

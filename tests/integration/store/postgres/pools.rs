@@ -16,7 +16,7 @@ fn job_that_fills_the_pool_gets_a_message_about_it() {
     );
     let (url, psql) = (database.url_at(pool.port()), Postgres::program("psql"));
     let doctor = turns::dblock(&url).arg("doctor").run().code(0);
-    assert!(doctor.text().contains("fills the pool"), "{doctor:?}");
+    assert!(doctor.text().contains("uses up the pool"), "{doctor:?}");
     let query = format!(
         "PGPASSWORD=$P {} -X {url} -c 'SELECT pg_sleep(60)'",
         psql.display()
@@ -27,7 +27,7 @@ fn job_that_fills_the_pool_gets_a_message_about_it() {
         .run();
     output
         .code(76)
-        .says(&["the job may have filled", "of its own"]);
+        .says(&["the job may have used up", "its own pool"]);
 }
 
 /// Starts a Pgpool-II for twelve clients that sends reads to every server. Returns its port.

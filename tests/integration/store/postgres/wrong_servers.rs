@@ -80,7 +80,7 @@ fn another_protocol_is_named() {
     }
     printed_after("connect_timeout=1", b"")
         .code(69)
-        .one_line(&["no answer in time", "check the port"]);
+        .one_line(&["timed out with no answer", "check the port"]);
 }
 
 #[test]
@@ -155,5 +155,5 @@ fn a_failed_login_names_direct_tls_if_the_url_asks_for_it() {
         .code(69)
         .one_line(&["does not support sslnegotiation=direct"]);
     let usual = printed_after("sslmode=require&sslnegotiation=postgres", ALERT);
-    usual.code(69).one_line(&["whose port is usually 5432"]);
+    usual.code(69).one_line(&["which is usually 5432"]);
 }

@@ -14,7 +14,7 @@ fn a_refusal_says_what_to_do() {
     };
     let server = Redis::start(&[]);
     refused(&server.sentinel().url(1), "is a Sentinel");
-    refused(&server.url(1000), "no database with this number");
+    refused(&server.url(1000), "no database with the requested number");
     refused(&quorum(&[&server; 3], 0, "0s"), "same server");
     let () = server.ask(&format!("ACL SETUSER few on >{PASSWORD} ~* +@all -hset"));
     refused(&server.url(0).replace("//", "//few@"), "ACL SETUSER");
@@ -31,7 +31,7 @@ fn a_quorum_of_full_servers_is_not_called_busy() {
         let () = server.ask("CONFIG SET maxmemory 1");
     }
     let run = run(&quorum(&servers, 0, "0s"), &["--connect-timeout", "4s"]);
-    run.job("true").run().code(69).one_line(&["is full"]);
+    run.job("true").run().code(69).one_line(&["memory limit"]);
 }
 
 /// Returns the result of one `doctor` check on each host.

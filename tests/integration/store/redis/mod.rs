@@ -273,7 +273,10 @@ fn a_server_that_may_delete_locks_is_refused() {
 fn a_full_server_grants_nothing() {
     let server = Redis::start(&["--maxmemory", "1"]);
     let run = run(&server.url(0), &["--connect-timeout", "1s"]);
-    run.job("echo one").run().code(69).one_line(&["is full"]);
+    run.job("echo one")
+        .run()
+        .code(69)
+        .one_line(&["memory limit"]);
 }
 
 #[test]
@@ -282,7 +285,7 @@ fn a_lease_that_no_replica_confirms_is_not_used() {
     let url = format!("{}&replicas=1", server.url(0));
     let alone = run(&url, &["--connect-timeout", "1s"]);
     let alone = alone.job("echo one").run().code(69);
-    alone.one_line(&["0 of 1 replicas"]);
+    alone.one_line(&["0 of 1 required"]);
     let _replica = replica_of(&server);
     run(&url, &["--wait", "10s"]).job("true").run().code(0);
 }
@@ -581,7 +584,7 @@ fn majority_decides_a_login_failure() {
     wrong.one_line(&["3 of 3 servers", "cannot log in"]);
     let doctor = dblock(&url).args(["doctor"]).run();
     let found = doctor.text();
-    assert!(found.contains("3 of 3 answer"), "{found}");
+    assert!(found.contains("3 of 3 are responding"), "{found}");
 }
 
 fn stress_with_restarts(flags: &[&str]) {

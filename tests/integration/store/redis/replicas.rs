@@ -119,7 +119,10 @@ pub(super) fn every_write_reaches_the_new_primary<'a>(
 
 #[track_caller]
 fn assert_no_warning(output: &Output) {
-    assert!(!output.stderr.contains("failover"), "{output:?}");
+    assert!(
+        !output.stderr.contains("fails over") && !output.stderr.contains("failover"),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -161,7 +164,7 @@ fn an_operator_is_warned_of_a_write_that_no_replica_confirms() {
 
     for line in ["block k", "unblock k", "retire done"] {
         let output = call(&url, &format!("{line} --connect-timeout 2s")).run();
-        let output = output.code(0).says(&["0 of 1 replicas"]);
+        let output = output.code(0).says(&["0 of 1 required"]);
         let warnings = output.stderr.matches("a failover may undo this command");
         assert_eq!(warnings.count(), 1, "{output:?}");
     }
@@ -202,7 +205,7 @@ fn a_run_keeps_its_status_if_no_replica_confirms_its_end() {
 
     fs::write(files.path().join("gate"), "").expect("a file");
     plain.wait().code(0).quiet();
-    let words = ["another host may repeat the job", "0 of 1 replicas"];
+    let words = ["another host may repeat the job", "0 of 1 required"];
     once.wait().code(0).says(&words);
 
     // The primary has the success, and no lease that would look like a dead host's.
