@@ -83,5 +83,5 @@ fn value_options_pattern(dblock: &Command) -> String {
             names.insert(format!("-{c}"));
         }
     }
-    Vec::from_iter(names).join(" | ")
+    names.into_iter().collect::<Vec<_>>().join(" | ")
 }

@@ -19,7 +19,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
     let (text, outage) = match collect_metrics(&mut session, args) {
         Ok(text) => (text, None),
         // Write the outage to the file. With the last good metrics left in place, no alert would fire.
-        Err(error) if is_outage(&error) => {
+        Err(error) if keeps_jobs_from_running(&error) => {
             let previous = args.output.as_deref().and_then(read_existing_file);
             let text = render_outage(&previous.unwrap_or_default(), clock::host_time());
             (text, Some(error))
@@ -52,7 +52,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
 }
 
 /// Returns whether an error keeps this host's jobs from running too.
-fn is_outage(error: &Error) -> bool {
+fn keeps_jobs_from_running(error: &Error) -> bool {
     error.is::<StoreError>() || matches!(error.downcast_ref(), Some(ConfigError::Config(_)))
 }
 

@@ -5,7 +5,7 @@ use std::fs;
 use super::option_file::Found;
 use crate::fuzz;
 use crate::store::Passwords;
-use crate::system::files::normalize_text;
+use crate::system::files::undo_windows_encoding;
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
@@ -101,7 +101,10 @@ fn text_files() {
     fuzz::bytes(2000, &samples, "\r", |input| {
         let text = format!("\u{feff}a{}", String::from_utf8_lossy(input));
         let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert_eq!(normalize_text(&wide), normalize_text(text.as_bytes()));
-        String::from_utf8(normalize_text(input)).is_ok()
+        assert_eq!(
+            undo_windows_encoding(&wide),
+            undo_windows_encoding(text.as_bytes())
+        );
+        String::from_utf8(undo_windows_encoding(input)).is_ok()
     });
 }

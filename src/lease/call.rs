@@ -126,7 +126,7 @@ impl Call {
                 confirm_end_on_replicas(store, answer)
             }
             Self::FinishOnce(entry) => {
-                let answer = finish_once(store, &entry);
+                let answer = release_and_mark_done(store, &entry);
                 confirm_end_on_replicas(store, answer)
             }
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
@@ -231,7 +231,7 @@ fn finish_scheduled(
     }
 }
 
-fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
+fn release_and_mark_done(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
     let check = MarkCheck {
         key: entry.grant.key.clone(),
         condition: Condition::Once,

@@ -242,19 +242,19 @@ impl Entry {
         Key::from_store(format!("{}{checksum:08x}", Self::COMMANDS))
     }
 
-    pub(crate) fn is_operator_commands_key(key: &Key) -> bool {
+    pub(crate) fn is_key_for_operator_commands(key: &Key) -> bool {
         key.as_str().starts_with(Self::COMMANDS)
     }
 
     /// Returns whether it is an entry of [`Self::for_operator_command`], as it is stored.
-    pub(crate) fn is_stored_operator_command(&self) -> bool {
-        self.kind == Kind::Block && Self::is_operator_commands_key(&self.grant.key)
+    pub(crate) fn is_operator_command_entry(&self) -> bool {
+        self.kind == Kind::Block && Self::is_key_for_operator_commands(&self.grant.key)
     }
 
     /// Moves a stored entry of [`Self::for_operator_command`] back to the key that the command
     /// acted on.
     pub(crate) fn move_to_target_key(&mut self) {
-        if self.is_stored_operator_command() {
+        if self.is_operator_command_entry() {
             self.grant.key = Key::from_store(std::mem::take(&mut self.claimant.command));
         }
     }

@@ -199,7 +199,7 @@ impl Coverage {
 
     /// Returns whether the invocation with this id is the one to report the maintenance to cron,
     /// and records that.
-    pub(crate) fn claim_maintenance_report(&mut self, start: i64) -> bool {
+    pub(crate) fn try_become_maintenance_reporter(&mut self, start: i64) -> bool {
         let Some(maintenance) = &mut self.maintenance else {
             return true;
         };
@@ -207,7 +207,7 @@ impl Coverage {
         *maintenance.reporter.get_or_insert(start) == start
     }
 
-    /// Like `claim_maintenance_report`, for a `run` of the job, or with `None` for any other
+    /// Like `try_become_maintenance_reporter`, for a `run` of the job, or with `None` for any other
     /// command on its key. An earlier report counts unless the time of its invocation
     /// `has_expired`.
     pub(crate) fn claim_run_report(

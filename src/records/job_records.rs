@@ -292,7 +292,7 @@ impl JobRecords {
     }
 
     /// Adds to the declaration that it has replaced the job's times or its grace.
-    pub(crate) fn note_edit(&mut self, now: StoreTime) {
+    pub(crate) fn record_schedule_edit(&mut self, now: StoreTime) {
         if let Some(declaration) = &mut self.journal.declared {
             declaration.edited = Some(now);
         }

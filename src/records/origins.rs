@@ -33,13 +33,13 @@ pub(crate) struct Origins {
     pub(super) out_of_tries: Option<HostTime>,
     /// Version 0.2.2 drops this, and the next run puts it back.
     #[serde(rename = "absent", skip_serializing_if = "is_default")]
-    pub(super) absent_favourite: Option<AbsentFavourite>,
+    pub(super) absent_preferred_host: Option<AbsentPreferredHost>,
 }
 
 /// The first host of `--prefer`, while other hosts run the job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct AbsentFavourite {
+pub(crate) struct AbsentPreferredHost {
     pub host: String,
     /// The first of the consecutive due times that other hosts have begun.
     pub since: HostTime,
@@ -265,23 +265,23 @@ impl Origins {
         self.out_of_tries = Some(started);
     }
 
-    pub(crate) fn absent_favourite(&self) -> Option<&AbsentFavourite> {
-        self.absent_favourite.as_ref()
+    pub(crate) fn absent_preferred_host(&self) -> Option<&AbsentPreferredHost> {
+        self.absent_preferred_host.as_ref()
     }
 
     /// Records which preferred host has not begun the run for `due`, if any.
-    pub(crate) fn set_absent_favourite(&mut self, host: Option<&str>, due: HostTime) {
+    pub(crate) fn set_absent_preferred_host(&mut self, host: Option<&str>, due: HostTime) {
         let Some(host) = host else {
-            self.absent_favourite = None;
+            self.absent_preferred_host = None;
             return;
         };
 
         let host: String = host.chars().take(NAME_MAX).collect();
-        let since = match &self.absent_favourite {
+        let since = match &self.absent_preferred_host {
             Some(known) if known.host == host => known.since,
             _ => due,
         };
-        self.absent_favourite = Some(AbsentFavourite { host, since });
+        self.absent_preferred_host = Some(AbsentPreferredHost { host, since });
     }
 
     pub(crate) fn read(rows: &Rows) -> Self {

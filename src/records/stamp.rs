@@ -15,7 +15,7 @@ pub(crate) struct Stamp {
 }
 
 impl Stamp {
-    pub(crate) fn is_of_interval(self) -> bool {
+    pub(crate) fn is_interval_based(self) -> bool {
         self.line == 0
     }
 }

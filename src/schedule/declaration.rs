@@ -169,7 +169,7 @@ pub(crate) fn declare(
         since,
     );
     if is_edit {
-        records.note_edit(now.store_time());
+        records.record_schedule_edit(now.store_time());
     }
     records.set_grace(job.grace);
     records.set_wait_limit(job.latest_start);

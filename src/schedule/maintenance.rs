@@ -127,9 +127,9 @@ impl ScheduleState {
         holders: &[Holder],
     ) -> bool {
         match holders.iter().find(|row| row.state == State::Blocked) {
-            Some(block) if block.is_maintenance() => {
-                !self.coverage.claim_maintenance_report(start.identity.id)
-            }
+            Some(block) if block.is_maintenance() => !self
+                .coverage
+                .try_become_maintenance_reporter(start.identity.id),
             Some(block) => !self.claim_daily_report(Some(block.grant.token), start),
             None => false,
         }

@@ -54,9 +54,9 @@ impl ScheduledJob {
     }
 
     fn is_replaced(&self, record: &DueRecord) -> bool {
-        let is_of_interval = record.stamp.is_of_interval();
+        let is_interval_based = record.stamp.is_interval_based();
         // A person may try out an interval job when it is not due.
-        if is_of_interval && record.is_first_start_intended() {
+        if is_interval_based && record.is_first_start_intended() {
             return false;
         }
 
@@ -66,7 +66,7 @@ impl ScheduledJob {
         let Some(edited_at) = self.records.edited_at() else {
             // If there was an edit, a run has stored its own times again.
             return self.was_given_new_times_since_success()
-                && (is_of_interval || is_before_expected);
+                && (is_interval_based || is_before_expected);
         };
         if !self.matches_stored_times(record.stamp) {
             return true;
@@ -75,7 +75,7 @@ impl ScheduledJob {
         // A rollback has brought the times back. A later invocation is only a trial of what was
         // declared.
         let was_started_before_edit = record.first_started_at().taken_as_store_time() < edited_at;
-        !is_of_interval && is_before_expected && was_started_before_edit
+        !is_interval_based && is_before_expected && was_started_before_edit
     }
 
     fn was_given_new_times_since_success(&self) -> bool {
@@ -94,7 +94,7 @@ impl ScheduledJob {
         let period = 2 * stamp.until.since(stamp.at);
         match self.records.grace() {
             Some(given) => given,
-            None if stamp.is_of_interval() => period / 4,
+            None if stamp.is_interval_based() => period / 4,
             None => default_grace(period),
         }
     }

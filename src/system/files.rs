@@ -53,14 +53,14 @@ pub(crate) fn is_stream(path: &Path) -> bool {
             .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
-/// Reads a text file, see [`normalize_text`].
+/// Reads a text file, see [`undo_windows_encoding`].
 pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
-    read(path).map(|bytes| normalize_text(&bytes))
+    read(path).map(|bytes| undo_windows_encoding(&bytes))
 }
 
 /// Undoes what Windows does to text: a byte-order mark, UTF-16 after such a mark, and CRLF.
 /// All other bytes stay, UTF-8 or not.
-pub(crate) fn normalize_text(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn undo_windows_encoding(bytes: &[u8]) -> Vec<u8> {
     let decoded = match bytes {
         [0xff, 0xfe, rest @ ..] => utf16_to_utf8(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16_to_utf8(rest, u16::from_be_bytes),

@@ -365,7 +365,7 @@ pub(super) fn suspected_mismatch_notes(schedules: &[ScheduleState]) -> Vec<Findi
 pub(super) fn absent_preferred_host_warnings(schedules: &[ScheduleState]) -> Vec<Finding> {
     let mut keys_by_host: BTreeMap<&str, Vec<&Key>> = BTreeMap::new();
     for schedule in schedules {
-        if let Some(absent) = schedule.advice().absent_favourite() {
+        if let Some(absent) = schedule.advice().absent_preferred_host() {
             keys_by_host
                 .entry(&absent.host)
                 .or_default()

@@ -51,7 +51,7 @@ impl Scope {
     fn apply(self, query: &Query, entries: &mut Vec<Entry>) {
         entries.retain(|entry| matches_host(&entry.claimant, query));
         match self {
-            Self::Leases => entries.retain(|entry| !entry.is_stored_operator_command()),
+            Self::Leases => entries.retain(|entry| !entry.is_operator_command_entry()),
             Self::LeasesAndCommands => entries.iter_mut().for_each(Entry::move_to_target_key),
         }
     }

@@ -118,7 +118,7 @@ impl AllKeys {
         self.after = page.get(PAGE as usize - 1).cloned();
         self.keys.extend(
             page.into_iter()
-                .filter(|key| !Entry::is_operator_commands_key(key)),
+                .filter(|key| !Entry::is_key_for_operator_commands(key)),
         );
         Ok(self.after.is_some())
     }

@@ -87,7 +87,7 @@ impl JobLine<'_> {
     }
 
     /// Returns the text after a `%`, which cron gives to the job as its input.
-    pub(in crate::crontab) fn input(&self) -> &str {
+    pub(in crate::crontab) fn stdin_text(&self) -> &str {
         match self.tail.split_once('%') {
             Some((_, input)) => input.trim_end_matches(['\r', '\n']),
             None => "",

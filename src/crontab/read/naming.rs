@@ -4,7 +4,7 @@
 //! Hosts that convert their crontabs with different versions must get the same keys.
 
 use super::command::main_commands;
-use super::passwords::piped_password;
+use super::passwords::password_writer_and_reader;
 use super::shell::{ShellToken, TokenKind};
 use super::steps::is_among;
 
@@ -17,7 +17,7 @@ const CHECKSUM_DIGITS: usize = 4;
 
 /// Returns a key without its checksum.
 fn job_name(tokens: &[ShellToken]) -> String {
-    match piped_password(tokens) {
+    match password_writer_and_reader(tokens) {
         Some((_, reader)) if legacy_name_with_password(tokens).is_some() => name_of_command(reader),
         _ => name_of_command(main_commands(tokens).next().unwrap_or(tokens)),
     }
@@ -26,7 +26,7 @@ fn job_name(tokens: &[ShellToken]) -> String {
 /// Returns the name that version 0.2.1 gave to a job, if it has a word that the job pipes into
 /// another program as a password.
 pub(in crate::crontab) fn legacy_name_with_password(tokens: &[ShellToken]) -> Option<String> {
-    let (writer, _) = piped_password(tokens)?;
+    let (writer, _) = password_writer_and_reader(tokens)?;
     let name = name_of_command(writer);
     let has_argument = name != writer[0].file_name();
     has_argument.then_some(name)

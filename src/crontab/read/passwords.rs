@@ -27,7 +27,9 @@ const PASSWORDS_MAX: usize = 32;
 
 /// Returns the command that prints a password, if the job's work begins with one, and the command
 /// that reads it.
-pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[ShellToken])> {
+pub(super) fn password_writer_and_reader(
+    tokens: &[ShellToken],
+) -> Option<(&[ShellToken], &[ShellToken])> {
     let mut commands = main_commands(tokens);
     let writer = commands.next()?;
     let reader = commands.next()?;
@@ -67,7 +69,7 @@ pub(in crate::crontab) fn without_piped_password(
 
 /// Adds the passwords that a command and the scripts in it pipe in, as they are written.
 fn collect_passwords(command: &str, tokens: &[ShellToken], depth: u8, passwords: &mut Vec<String>) {
-    if let Some(([_, first, rest @ ..], _)) = piped_password(tokens) {
+    if let Some(([_, first, rest @ ..], _)) = password_writer_and_reader(tokens) {
         let end = rest.last().unwrap_or(first).span.end;
         passwords.push(command[first.span.start..end].to_owned());
     }

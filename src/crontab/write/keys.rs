@@ -175,11 +175,16 @@ fn checksum_input(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> St
         .iter()
         .map(|token| &command[token.span.clone()])
         .collect();
-    [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
+    [
+        job.user.unwrap_or_default(),
+        &words.join(" "),
+        job.stdin_text(),
+    ]
+    .join("\n")
 }
 
 /// Returns all that decides what a line does. Lines with the same fingerprint are one job.
 fn fingerprint(job: &JobLine<'_>, command: &str) -> String {
     let variables = job.variables.digest();
-    format!("{:?}", (job.user, command, job.input(), variables))
+    format!("{:?}", (job.user, command, job.stdin_text(), variables))
 }

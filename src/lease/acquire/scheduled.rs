@@ -112,7 +112,7 @@ impl Acquisition {
                     waiting.admission.has_arrived = true;
                 }
                 self.store_contact.note_success();
-                self.check_ins.note_remarks(remarks);
+                self.check_ins.update_remarks(remarks);
                 return self.pause_within_wait(until, NextCall::Acquire);
             }
             // The schedule state may have changed the due time.
@@ -121,7 +121,7 @@ impl Acquisition {
 
         self.store_contact.note_success();
         self.wanted.scheduled_start = Some(start.clone());
-        self.check_ins.note_remarks(remarks);
+        self.check_ins.update_remarks(remarks);
 
         match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {

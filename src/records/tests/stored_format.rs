@@ -525,7 +525,7 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
             line: 2,
         }),
         other_line: Some((1, 2)),
-        absent_favourite: None,
+        absent_preferred_host: None,
         watch: WatchList {
             due: time(1),
             machines: vec![WatchedMachine {

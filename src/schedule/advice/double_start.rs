@@ -61,7 +61,7 @@ impl TwoCommands {
 impl Observer<'_> {
     /// Records the evidence from an invocation. If two jobs are now proven, returns the one that
     /// did not run.
-    pub(super) fn skipped_job_if_proven(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
+    pub(super) fn record_and_detect_skipped_job(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
         let Pair { start, run, .. } = pair;
         let commands = match pair.runner {
             Some(runner) if pair.has_same_host() => {

@@ -13,11 +13,11 @@
 //! | `suspicion.rs` | commands that may as well be one job |
 //! | `dropped_starts.rs`, `early_runs.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
 //! | `repeated_runs.rs` | hosts that disagree about the due times |
-//! | `absent_favourite.rs` | a preferred host that does not run the job |
+//! | `absent_preferred_host.rs` | a preferred host that does not run the job |
 //! | `last_try.rs` | the invocation that says that no try is left |
 //! | `pair.rs`, `recent.rs` | what they have in common |
 
-mod absent_favourite;
+mod absent_preferred_host;
 mod double_start;
 mod dropped_starts;
 mod early_runs;

@@ -40,7 +40,8 @@ impl Observer<'_> {
                 // An invocation that stands by may still take over the job, and then prints no
                 // warning.
                 let ends_here = skip_reason.is_final() || stage == Stage::Refused;
-                let warning = self.check_skip_for_hidden_job(stage, decision, holders, ends_here);
+                let warning =
+                    self.warn_if_skip_hides_second_job(stage, decision, holders, ends_here);
                 remarks.warning = warning.or(remarks.warning);
             }
         }
@@ -56,7 +57,7 @@ impl Observer<'_> {
 
     /// Checks an invocation that skips the job because another has run it or is running it. The
     /// skip may hide a second job that should have run.
-    fn check_skip_for_hidden_job(
+    fn warn_if_skip_hides_second_job(
         &mut self,
         stage: Stage,
         decision: &Decision,

@@ -35,7 +35,7 @@ impl Observer<'_> {
             return None;
         }
 
-        if let Some(other_job) = self.skipped_job_if_proven(&pair) {
+        if let Some(other_job) = self.record_and_detect_skipped_job(&pair) {
             return self.record_difference(&pair, other_job, true);
         }
 
@@ -89,7 +89,7 @@ impl Observer<'_> {
     pub(super) fn check_for_two_jobs_at_takeover(&mut self, start: &ScheduledStart) {
         if let Some(pair) = self.pair_with_run(start)
             && !pair.run.is_manual
-            && let Some(other_job) = self.skipped_job_if_proven(&pair)
+            && let Some(other_job) = self.record_and_detect_skipped_job(&pair)
         {
             self.record_difference(&pair, other_job, true);
         }

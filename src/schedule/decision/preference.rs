@@ -15,7 +15,7 @@ const STEPS_MAX: usize = 3;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Preference {
     /// The first host, as the user has written it.
-    pub favourite: String,
+    pub first_host: String,
     /// How many head starts this host waits for, and how many the last one does.
     steps: u32,
     last_step: u32,
@@ -26,7 +26,7 @@ impl Preference {
     /// because earlier versions accept any value of `DBLOCK_PREFER`.
     pub(crate) fn for_host(list: &str, host: &str) -> Option<Self> {
         let names: Vec<_> = Self::names(list).collect();
-        let favourite = *names.first()?;
+        let first_host = *names.first()?;
         let hosts_ahead = names
             .iter()
             .position(|name| is_name_of(name, host))
@@ -36,7 +36,7 @@ impl Preference {
         }
 
         Some(Self {
-            favourite: favourite.to_owned(),
+            first_host: first_host.to_owned(),
             steps: delay_step_count(hosts_ahead),
             last_step: delay_step_count(names.len()),
         })

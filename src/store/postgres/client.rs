@@ -163,7 +163,7 @@ impl ReconnectingClient {
 
     /// Waits for a notification, which may have come during an earlier exchange. Without a
     /// connection, none can come.
-    pub(super) fn sleep(&mut self, limit: Duration) -> Result<()> {
+    pub(super) fn wait_for_notification(&mut self, limit: Duration) -> Result<()> {
         let Some(mut open) = self.open.take() else {
             return Ok(());
         };

@@ -125,7 +125,7 @@ impl PostgresQueue {
                 let packet = self.renewal_packet(client, waiter)?;
                 client.exchange(&packet).into_results()?;
             }
-            client.sleep(plan.sleep)?;
+            client.wait_for_notification(plan.sleep)?;
         }
 
         let mut packet = if renews || self.had_room_at.is_none() {

@@ -12,7 +12,7 @@ use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
 use super::certificate::Certificate;
 use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
-use crate::system::files::{self, expand_home, normalize_text};
+use crate::system::files::{self, expand_home, undo_windows_encoding};
 
 const INVALID: &str =
     "a certificate in the file is damaged or truncated; copy the whole file again";
@@ -41,7 +41,7 @@ impl KeyFile {
     fn read(path: PathBuf) -> io::Result<Self> {
         let mut text = files::read(&path)?;
         // `cat` joins files with their byte order marks, and adds no missing newline.
-        let pem = String::from_utf8_lossy(&normalize_text(&text))
+        let pem = String::from_utf8_lossy(&undo_windows_encoding(&text))
             .replace('\u{feff}', "")
             .replace("----------BEGIN", "-----\n-----BEGIN");
         if pem.contains("-----BEGIN") {

@@ -469,7 +469,7 @@ impl Card {
             self.add_field("covered", &text);
         }
 
-        if let Some(absent) = schedule.advice().absent_favourite() {
+        if let Some(absent) = schedule.advice().absent_preferred_host() {
             let host = &absent.host;
             let since = format_time_with_zone(absent.since, now);
             let text = format!(

@@ -44,8 +44,8 @@ fn timing_slow_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
             .map(|start| start.wait_within(Duration::from_secs(60)).code(0).quiet());
         let ran = String::from_iter(outputs.map(|output| output.text().to_owned()));
         assert_eq!(ran.lines().count(), JOBS, "{ran}");
-        let favourite = hosts.last().expect("a host");
-        assert_in_time!(ran.lines().all(|host| host == *favourite), "{ran}");
+        let preferred = hosts.last().expect("a host");
+        assert_in_time!(ran.lines().all(|host| host == *preferred), "{ran}");
     }
 }
 

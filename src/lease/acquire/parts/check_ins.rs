@@ -62,7 +62,7 @@ impl CheckIns {
         self.pending.take()
     }
 
-    pub(crate) fn note_remarks(&mut self, remarks: Remarks) {
+    pub(crate) fn update_remarks(&mut self, remarks: Remarks) {
         self.remarks.update(remarks);
     }
 

@@ -48,7 +48,7 @@ fn unrepaired_failure(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
         && run.by == Starter::Cron
         && run.is_recorded
         && !span.is_empty()
-        && !truth.is_settled_in(span.clone())
+        && !truth.is_dealt_with_in(span.clone())
         && !truth.has_restore_in(span);
     (is_open && is_latest && !may_wait).then_some("a failed job is not critical")
 }
@@ -64,7 +64,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             due.at - MINUTE
         };
         let is_covered = |run: &&Run| run.life.end <= now && truth.covers(run, due);
-        !truth.is_settled_in(from - truth.clock_error(now)..now)
+        !truth.is_dealt_with_in(from - truth.clock_error(now)..now)
             && !truth.runs.iter().any(is_covered)
     };
     let mut overdue = truth
@@ -206,7 +206,7 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
         let has_succeeded = truth
             .successes()
             .any(|run| (restore.end..now).contains(&run.life.end));
-        if !truth.is_settled_in(restore.end..now - 1) || (is_left_open && !has_succeeded) {
+        if !truth.is_dealt_with_in(restore.end..now - 1) || (is_left_open && !has_succeeded) {
             let has_seen_it = lost.is_some_and(|run| truth.knows_of_loss(page.host, run, now));
             return has_seen_it.then_some("a success that a restore has lost is critical");
         }
@@ -247,7 +247,7 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
     let mut dues = truth
         .dues
         .iter()
-        .filter(|due| due.next > run.life.start || !truth.is_settled_in(due.at..page.at));
+        .filter(|due| due.next > run.life.start || !truth.is_dealt_with_in(due.at..page.at));
     // dblock-retire(1): "A run in progress keeps its lease". Its grace has gone with the schedule.
     let has_no_grace = run.by != Starter::Cron || truth.removed_at() < page.at;
     let is_late = dues.any(is_past_grace)
@@ -337,5 +337,5 @@ fn has_interval_passed(truth: &Truth<'_>, now: i64) -> bool {
     let since = resolved.map_or(last.life.end, |due| due.at.max(last.life.end));
     truth.job.is_interval
         && now - since > period + truth.job.grace.unwrap_or(period / 4)
-        && !truth.is_settled_in(resolution.map_or(last.life.end, |it| it.at) + 1..now)
+        && !truth.is_dealt_with_in(resolution.map_or(last.life.end, |it| it.at) + 1..now)
 }

@@ -90,7 +90,7 @@ fn fault_of_end(
         } else {
             run.life.start
         };
-        run.end != SimulatedRunState::Succeeded && !truth.is_settled_in(since..end.at)
+        run.end != SimulatedRunState::Succeeded && !truth.is_dealt_with_in(since..end.at)
     });
     let is_tolerated = truth
         .job
@@ -100,7 +100,7 @@ fn fault_of_end(
         return Some("a job has recovered although its last run has failed");
     }
     let has_success =
-        truth.is_settled_in(beginning.at..end.at) || truth.has_restore_in(beginning.at..end.at);
+        truth.is_dealt_with_in(beginning.at..end.at) || truth.has_restore_in(beginning.at..end.at);
     // jobs.md: a job that you move "becomes overdue too, unless you let the store know". A declaration or a start ends that.
     let edits = truth
         .edits()
@@ -169,7 +169,7 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
     let is_flapping = truth.had_trouble_shortly_before(last.at)
         || truth.runs.iter().any(|run| {
             run.end != SimulatedRunState::Succeeded
-                && truth.is_settled_in(beginning.at..run.life.end)
+                && truth.is_dealt_with_in(beginning.at..run.life.end)
         });
     let hold = if is_flapping {
         13 * HOUR

@@ -73,13 +73,13 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     let ignores_resolution = job.is_interval && truth.is_oldest_version(run.host);
     let due = truth.dues.iter().find(|due| due.at == run.due)?;
     // A resolution does nothing to a due time that has had its success.
-    let settles = |at: i64| {
+    let has_effect = |at: i64| {
         let has_succeeded = |it: &&Run| it.end == SimulatedRunState::Succeeded && it.life.end <= at;
         !earlier.iter().copied().any(has_succeeded)
     };
     if truth
         .certainly_resolved_at(due)
-        .is_some_and(|at| at < now && !truth.is_forgotten(at, now) && settles(at))
+        .is_some_and(|at| at < now && !truth.is_forgotten(at, now) && has_effect(at))
         && !ignores_resolution
     {
         return Some("a run after its due time was resolved");

@@ -55,7 +55,7 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violat
         within_grace.contains(&run.life.start.min(run.due.max(due.at))) && run.life.start >= due.at
     });
     if due.grace >= 2 * truth.job.period
-        && (has_timely_success || truth.is_settled_in(within_grace))
+        && (has_timely_success || truth.is_dealt_with_in(within_grace))
     {
         return;
     }

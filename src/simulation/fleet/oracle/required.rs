@@ -40,7 +40,7 @@ fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> boo
     let has_time = ended + TTL + MINUTE < run.due + job.wait.unwrap_or(job.period / 2);
     let is_held_back = truth.log.is_cut_off(standby.host, &span)
         || truth.blocks.iter().any(|it| overlap(&it.life, &span))
-        || truth.is_settled_in(run.due - job.period / 2..span.end);
+        || truth.is_dealt_with_in(run.due - job.period / 2..span.end);
     // upgrading-older.md: on 0.2.2, an interruption uses up a try. A wrong clock has other due times.
     let counts_differently = truth.is_oldest_version(0) || truth.clock_error(ended) > 0;
     has_time

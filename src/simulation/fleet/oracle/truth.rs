@@ -231,7 +231,7 @@ impl<'a> Truth<'a> {
     }
 
     /// Returns whether the job has succeeded, or a person has ended its trouble, within a span.
-    pub(super) fn is_settled_in(&self, span: Range<i64>) -> bool {
+    pub(super) fn is_dealt_with_in(&self, span: Range<i64>) -> bool {
         let by_person = self
             .commands("resolve")
             .chain(self.commands("retire"))
@@ -251,7 +251,7 @@ impl<'a> Truth<'a> {
     /// Returns whether a due time is past its grace, and nothing has settled the job since.
     pub(super) fn has_open_due_time(&self, now: i64) -> bool {
         let mut dues = self.dues.iter();
-        dues.any(|due| self.is_past_grace(due, now) && !self.is_settled_in(due.at..now))
+        dues.any(|due| self.is_past_grace(due, now) && !self.is_dealt_with_in(due.at..now))
     }
 
     /// Returns the severity of the incident that the recipient believes to be open.

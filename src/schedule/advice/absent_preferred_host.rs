@@ -1,7 +1,7 @@
 //! Notices that the preferred host does not run the job. The host may be down, or misspelled.
 
 use super::evidence::{Advice, Observer};
-use crate::records::origins::AbsentFavourite;
+use crate::records::origins::AbsentPreferredHost;
 use crate::schedule::decision::due::ScheduledStart;
 
 impl Observer<'_> {
@@ -12,19 +12,19 @@ impl Observer<'_> {
         if self.job.records.run_for(start).is_some() {
             return;
         }
-        let favourite = start
+        let first_host = start
             .policy
             .preference
             .as_ref()
-            .map(|preference| &*preference.favourite);
+            .map(|preference| &*preference.first_host);
         self.evidence
             .origins
-            .set_absent_favourite(favourite, start.due_at);
+            .set_absent_preferred_host(first_host, start.due_at);
     }
 }
 
 impl<'a> Advice<'a> {
-    pub(crate) fn absent_favourite(&self) -> Option<&'a AbsentFavourite> {
-        self.evidence.origins.absent_favourite()
+    pub(crate) fn absent_preferred_host(&self) -> Option<&'a AbsentPreferredHost> {
+        self.evidence.origins.absent_preferred_host()
     }
 }
