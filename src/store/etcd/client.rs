@@ -1,6 +1,7 @@
 //! A connection that reconnects and logs in by itself. All requests go through it.
 
 use std::cell::RefCell;
+use std::collections::HashSet;
 use std::io;
 use std::time::Duration;
 
@@ -26,6 +27,9 @@ pub(super) struct Gateway {
     /// A waiter's watch, which has a connection of its own and outlasts the waiter's looks.
     watch: Option<OpenWatch>,
     login: RefCell<Option<Login>>,
+    /// The hosts that refused the password when they were last asked. They do not get the token: such
+    /// a host may belong to another cluster, which would ignore it until the time limit.
+    refusing_hosts: RefCell<HashSet<usize>>,
     clock: Option<ServerClock>,
 }
 
@@ -49,6 +53,7 @@ impl Gateway {
             open: None,
             watch: None,
             login: RefCell::default(),
+            refusing_hosts: RefCell::default(),
             clock: None,
         }
     }
@@ -74,7 +79,7 @@ impl Gateway {
         let is_new = kept.is_none();
         let mut open = self
             .dialer
-            .reuse_or_connect(kept, |dial| log_in(dial, &self.login))?;
+            .reuse_or_connect(kept, |dial| log_in(dial, &self.login, &self.refusing_hosts))?;
         let answer = open
             .ask(path, request)
             .map_err(|error| self.dialer.leave_broken_host(&error))?;
@@ -109,9 +114,9 @@ impl Gateway {
         let mut watch = match self.watch.take() {
             Some(watch) if watch.keys == keys && watch.host == host => watch,
             _ => OpenWatch {
-                connection: self
-                    .dialer
-                    .reuse_or_connect(None, |dial| log_in(dial, &self.login))?,
+                connection: self.dialer.reuse_or_connect(None, |dial| {
+                    log_in(dial, &self.login, &self.refusing_hosts)
+                })?,
                 host: self.dialer.host_index(),
                 opened_at: clock::now(),
                 keys,
@@ -239,6 +244,7 @@ impl HttpConnection {
 fn log_in(
     dial: &Dial<'_>,
     last: &RefCell<Option<Login>>,
+    refusing_hosts: &RefCell<HashSet<usize>>,
 ) -> Result<HttpConnection, ConnectFailure> {
     let mut open = HttpConnection {
         stream: dial.open()?,
@@ -260,14 +266,24 @@ fn log_in(
     if let Some((name, password)) = dial.server.user_and_password() {
         last.borrow_mut()
             .take_if(|last| last.password.reveal() != password);
-        login = last.borrow().clone();
+        if !refusing_hosts.borrow().contains(&dial.host) {
+            login = last.borrow().clone();
+        }
         reuses_token = login.is_some();
         if !reuses_token {
             let request = json!({"name": name, "password": password});
             let token = match open.ask("auth/authenticate", &request).map_err(broken)? {
+                Ok(body) => body.and_then(|body| body.token),
                 Err(refusal) if refusal.is_auth_disabled() => None,
-                answer => answer.map_err(refused)?.and_then(|body| body.token),
+                Err(refusal) => {
+                    let error = refused(refusal);
+                    if matches!(error, StoreError::Denied(_)) {
+                        refusing_hosts.borrow_mut().insert(dial.host);
+                    }
+                    return Err(error.into());
+                }
             };
+            refusing_hosts.borrow_mut().remove(&dial.host);
             login = token.map(|token| Login {
                 password: Secret::new(password.to_owned()),
                 token: Secret::new(token),
@@ -307,7 +323,7 @@ fn log_in(
             if reuses_token && (refusal.is_stale_login() || !refusal.is_specific_to_member()) =>
         {
             last.take();
-            return log_in(dial, last);
+            return log_in(dial, last, refusing_hosts);
         }
         answer => answer.map_err(refused)?,
     };

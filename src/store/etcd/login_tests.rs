@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::client::Gateway;
 use crate::store::fixtures::PASSWORD;
@@ -29,6 +29,8 @@ struct Etcd {
     hangs_up: AtomicBool,
     /// Whether the first member answers nothing at all.
     is_first_hung: AtomicBool,
+    /// Whether the first member belongs to another cluster, which knows neither password nor token.
+    is_first_foreign: bool,
     logins: AtomicUsize,
 }
 
@@ -54,6 +56,15 @@ impl Etcd {
             if member == 0 && self.is_first_hung.load(SeqCst) {
                 continue;
             }
+            if member == 0 && self.is_first_foreign {
+                if head.contains("authorization") {
+                    self.ignored_requests.fetch_add(1, SeqCst);
+                } else {
+                    let body = json!({"code": 3, "message": "etcdserver: authentication failed"});
+                    respond(client.get_mut(), "400 Bad Request", connection, &body)?;
+                }
+                continue;
+            }
             if head.contains("auth/authenticate") {
                 self.logins.fetch_add(1, SeqCst);
             } else if head.contains("authorization") && self.hangs_up.swap(false, SeqCst) {
@@ -70,15 +81,16 @@ impl Etcd {
             let token = if is_restored { "new" } else { "old" };
             let body =
                 json!({"token": token, "header": {}, "result": {"events": [{"type": "DELETE"}]}});
-            let body = format!("{body}\n");
-            let length = body.len();
-            let head =
-                format!("HTTP/1.1 200 OK\r\nconnection: {connection}\r\ncontent-length: {length}");
-            client
-                .get_mut()
-                .send(format!("{head}\r\n\r\n{body}").as_bytes())?;
+            respond(client.get_mut(), "200 OK", connection, &body)?;
         }
     }
+}
+
+fn respond(client: &mut Client, status: &str, connection: &str, body: &Value) -> io::Result<()> {
+    let body = format!("{body}\n");
+    let length = body.len();
+    let head = format!("HTTP/1.1 {status}\r\nconnection: {connection}\r\ncontent-length: {length}");
+    client.send(format!("{head}\r\n\r\n{body}").as_bytes())
 }
 
 /// Reads a request, and returns its head.
@@ -236,6 +248,28 @@ fn a_holder_keeps_its_token_when_a_member_hangs() {
     for members in [1, 3] {
         assert_count(0, || logins_after_a_hang(members));
     }
+}
+
+#[test]
+fn a_host_that_has_refused_the_password_does_not_get_the_token() {
+    let etcd = Arc::new(Etcd {
+        is_first_foreign: true,
+        ..Etcd::default()
+    });
+    let members = etcd.start(2);
+    let mut gateway = gateway_to(&addresses(&members), LIMIT);
+
+    for _ in 0..2 {
+        // Otherwise the dialer would skip that host for the next ten seconds.
+        gateway.dialer.server.forget_refusals();
+        gateway.dialer.set_first_host(0);
+        read(&mut gateway, true).expect("an answer");
+    }
+    assert_eq!(etcd.ignored_requests.load(SeqCst), 0);
+    assert_eq!(etcd.logins.load(SeqCst), 1);
+
+    drop(gateway);
+    finish(members);
 }
 
 #[test]
