@@ -254,3 +254,8 @@ mod beside_fea1d7e0 {
     beside_with_every_feature!("fea1d7e0");
     beside_with_services!("fea1d7e0");
 }
+
+mod beside_12d03d33 {
+    beside_with_every_feature!("12d03d33");
+    beside_with_services!("12d03d33");
+}
