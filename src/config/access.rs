@@ -3,22 +3,43 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::unistd::{Group, User, geteuid};
 
-use crate::store::phrases::SWITCH_USER;
+use crate::store::phrases::{IF_JOBS_RUN_AS_ANOTHER_USER, SWITCH_USER};
+use crate::system::shell::quote;
 
 /// Who has access to a file that this user may not read.
 struct Readers {
     /// Such as "only root may read it".
     clause: String,
     owner: String,
+    /// The file itself, or the directory that hides it.
+    obstacle: PathBuf,
 }
 
 impl Readers {
-    fn advice_for_secret(&self) -> String {
-        format!("{}; {}", self.clause, self.advice_to_switch_user())
+    /// A file that was written with sudo belongs to root, whoever runs the jobs.
+    fn advice_for_secret(&self, path: &Path) -> String {
+        if self.owner != "root" {
+            return format!("{}; {}", self.clause, self.advice_to_switch_user());
+        }
+
+        // The directory may be /root, which nobody should give away.
+        let for_user = if self.obstacle == path {
+            let path = path.to_string_lossy();
+            format!(
+                "give that user the file with 'sudo chown USER {}'",
+                quote(&path)
+            )
+        } else {
+            "give that user the file, in a directory that they can enter".to_owned()
+        };
+        format!(
+            "{}; {IF_JOBS_RUN_AS_ANOTHER_USER}, {for_user}; if they run as root, run dblock with sudo",
+            self.clause
+        )
     }
 
     /// Settings are usually private by accident, as under umask 027. That is no reason to run jobs as root.
@@ -42,8 +63,10 @@ impl Readers {
 
 /// Returns why a password file cannot be read and, if it belongs to someone else, who can read it.
 pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
-    readers_of_file(path, error)
-        .map_or_else(|| error.to_string(), |readers| readers.advice_for_secret())
+    readers_of_file(path, error).map_or_else(
+        || error.to_string(),
+        |readers| readers.advice_for_secret(path),
+    )
 }
 
 /// Like [`why_unreadable`], for the configuration file, which need not have a secret.
@@ -84,6 +107,7 @@ fn readers_of_file(path: &Path, error: &io::Error) -> Option<Readers> {
     Some(Readers {
         clause: format!("only {who} may {action}"),
         owner: user,
+        obstacle: obstacle.to_owned(),
     })
 }
 

@@ -114,6 +114,23 @@ impl ConfigFile {
         self.section_check.get_or_init(check_all).clone()
     }
 
+    /// Names the first setting of the login that stands in a section, where it has no effect. Only
+    /// the commands that read the sections refuse such a file.
+    pub(super) fn misplaced_login_setting(&self) -> Option<String> {
+        let is_about_login = |name: &str| {
+            top_level_names().any(|known| known == name)
+                && !["connect-timeout", "history", "history-keep"].contains(&name)
+        };
+        let entry = self
+            .sections
+            .iter()
+            .flat_map(|section| &section.entries)
+            .find(|entry| is_about_login(&entry.name))?;
+
+        let why = unknown_in_section_message(&entry.name);
+        Some(invalid_value(&entry.origin, why).to_string())
+    }
+
     /// Returns the shortest valid `ttl` of any section, with its file and line.
     pub(crate) fn shortest_ttl(&self) -> Option<(Ttl, String)> {
         self.sections

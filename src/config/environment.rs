@@ -85,13 +85,9 @@ impl Environment {
             .ok_or_else(|| ConfigError::Config(why.to_owned()))
     }
 
-    /// Returns the layer of dblock's own variables, other than the URL.
-    pub(super) fn layer(&self, has_login: bool) -> Result<Layer, ConfigError> {
+    /// Returns the layer of dblock's own variables for the password.
+    pub(super) fn password_layer(&self) -> Result<Layer, ConfigError> {
         let mut layer = Layer::default();
-        if !has_login {
-            return Ok(layer);
-        }
-
         if let Some(text) = self.text("DBLOCK_PASSWORD")? {
             layer.fields.set(Field::Password, text, "DBLOCK_PASSWORD");
         } else if let Some(path) = self.file_path("DBLOCK_PASSWORD_FILE") {

@@ -143,6 +143,16 @@ impl FileEntry {
         invalid_value(&self.origin, format!("{}: {why}", self.name))
     }
 
+    /// Applies `password-file` or `password-command`. A plain `password` is a field like any other.
+    pub(super) fn apply_as_password_source(&self, layer: &mut Layer) -> Result<(), ConfigError> {
+        match &*self.name {
+            "password-file" => layer.load_password(Path::new(&self.text), &self.origin)?,
+            "password-command" => layer.set_password_command(&self.text, &self.origin),
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// Checks the name and type of a value before the first section.
     fn validate_top_level(self) -> Result<Self, ConfigError> {
         let name = &self.name;
@@ -408,12 +418,8 @@ impl ConfigFile {
         self.entries.iter().find(|entry| entry.name == name)
     }
 
-    /// Returns the layer of all values but the URL.
-    pub(super) fn layer(
-        &self,
-        has_login: bool,
-        reads_password: bool,
-    ) -> Result<Layer, ConfigError> {
+    /// Returns the layer of all values but the URL, `password-file` and `password-command`.
+    pub(super) fn layer(&self, has_login: bool) -> Result<Layer, ConfigError> {
         let mut layer = Layer {
             password_file: Some(self.path.clone()),
             ..Layer::default()
@@ -424,9 +430,6 @@ impl ConfigFile {
 
         if has_login {
             self.add_fields(&mut layer);
-        }
-        if has_login && reads_password {
-            self.add_password_source(&mut layer)?;
         }
         if let Some(entry) = self.get("connect-timeout") {
             layer.connect_timeout = Some(Sourced::new(entry.duration()?, &entry.origin));
@@ -447,8 +450,8 @@ impl ConfigFile {
         }
     }
 
-    /// Applies `password-file` or `password-command`. A plain `password` is a field.
-    fn add_password_source(&self, layer: &mut Layer) -> Result<(), ConfigError> {
+    /// Returns the setting that gives the password. Fails if there are several.
+    pub(super) fn password_source(&self) -> Result<Option<&FileEntry>, ConfigError> {
         let given: Vec<_> = ["password", "password-file", "password-command"]
             .into_iter()
             .filter_map(|name| self.get(name))
@@ -461,14 +464,8 @@ impl ConfigFile {
                 first.name,
                 second.name
             ))),
-            [entry] if entry.name == "password-file" => {
-                layer.load_password(Path::new(&entry.text), &entry.origin)
-            }
-            [entry] if entry.name == "password-command" => {
-                layer.set_password_command(&entry.text, &entry.origin);
-                Ok(())
-            }
-            _ => Ok(()),
+            [entry] => Ok(Some(entry)),
+            [] => Ok(None),
         }
     }
 }

@@ -367,3 +367,52 @@ fn the_choice_of_a_store_has_no_password() {
         "{choice}"
     );
 }
+
+#[test]
+fn a_password_file_is_opened_only_if_no_stronger_source_has_the_password() {
+    let home = Home::new();
+    home.write("config.toml", "password-file = '$DIR/missing'");
+    home.write("own", "from-file");
+    let missing = ("DBLOCK_PASSWORD_FILE", "$DIR/missing");
+    let with_password = MYSQL.replace('@', ":from-url@");
+
+    for (url, variables, password) in [
+        (&*with_password, &[][..], "from-url"),
+        (&with_password, &[missing], "from-url"),
+        (
+            MYSQL,
+            &[("DBLOCK_PASSWORD", "from-variable"), missing],
+            "from-variable",
+        ),
+        (MYSQL, &[("DBLOCK_PASSWORD_FILE", "$DIR/own")], "from-file"),
+        (
+            POSTGRES,
+            &[("DBLOCK_PASSWORD_COMMAND", "echo from-command")],
+            "from-command",
+        ),
+    ] {
+        let settings = home.settings(url, variables);
+        assert_eq!(next_password(&settings).as_deref(), Ok(password));
+    }
+
+    let unreadable = "cannot read the password from";
+    home.write("my.cnf", "[client]\npassword=weaker");
+    for (url, variable) in [
+        (MYSQL, ("DBLOCK_PASSWORD", "")),
+        (MYSQL, ("MYSQL_PWD", "weaker")),
+        (POSTGRES, ("PGPASSWORD", "weaker")),
+    ] {
+        home.assert_refused(url, &[variable], unreadable);
+    }
+    home.assert_refused(
+        MYSQL,
+        &[missing, ("DBLOCK_PASSWORD_COMMAND", "echo weaker")],
+        unreadable,
+    );
+
+    home.write(
+        "config.toml",
+        "password-file = '$DIR/own'\npassword = 'other'",
+    );
+    home.assert_refused(&with_password, &[], "has both");
+}

@@ -2,7 +2,7 @@
 //! LIVES" and "LOGIN".
 
 use std::ffi::{OsStr, OsString};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -125,6 +125,34 @@ impl Sources {
         Some(PathBuf::from(&entry.text))
     }
 
+    /// Fails if the configuration file names a password file that this user cannot read, even if
+    /// the login does not need it.
+    pub(crate) fn check_password_file(&self) -> Result<(), ConfigError> {
+        let Some(entry) = self.file()?.get("password-file") else {
+            return Ok(());
+        };
+
+        let path = Path::new(&entry.text);
+        // A pipe can be read only once.
+        if is_stream(&expand_home(path)) {
+            return Ok(());
+        }
+        secret::read_password(path, &entry.origin).map(drop)
+    }
+
+    /// Returns whether the URL or a variable gives the password, so that no password file is read.
+    pub(crate) fn overrides_password_files(&self) -> bool {
+        let is_set = |name| self.environment.get(name).is_some();
+        let is_in_url = matches!(
+            self.resolve_address(&mut Layer::default()),
+            Ok(Some(url)) if url.value.fields.has(Field::Password)
+        );
+
+        is_in_url
+            || is_set("DBLOCK_PASSWORD")
+            || (is_set("DBLOCK_PASSWORD_COMMAND") && !is_set("DBLOCK_PASSWORD_FILE"))
+    }
+
     /// Describes how the command line and the environment choose a store. It reads no file, and has
     /// no password.
     pub(crate) fn describe_store_choice(&self) -> String {
@@ -159,11 +187,22 @@ impl Sources {
         };
 
         let has_login = address.value.login() != Login::None;
-        let own = command_line_layer(args, has_login)?
-            .or(url_layer)
-            .or(environment.layer(has_login && self.reads_password)?)
-            .or(file.layer(has_login, self.reads_password)?);
-        let mut merged = mysql.merge_under(own);
+        let reads_password = has_login && self.reads_password;
+        let mut own = command_line_layer(args, has_login)?.or(url_layer);
+
+        // A password file that a stronger source overrides is not opened: it may be another user's.
+        if reads_password && !own.fields.has(Field::Password) {
+            own = own.or(environment.password_layer()?);
+        }
+        let mut from_file = file.layer(has_login)?;
+        if reads_password
+            && let Some(source) = file.password_source()?
+            && !own.fields.has(Field::Password)
+        {
+            source.apply_as_password_source(&mut from_file)?;
+        }
+
+        let mut merged = mysql.merge_under(own.or(from_file));
         if address.value.scheme() == "postgres" {
             merged = postgres_options::add_libpq_settings(merged, environment)?;
             let is_url_from_file = args.url.is_none() && environment.get("DBLOCK_URL").is_none();
@@ -198,6 +237,7 @@ impl Sources {
             None if address.login() != Login::None => self.login_source_if_rereadable(&merged),
             None => None,
         };
+        address.fields.misplaced_setting = file.misplaced_login_setting();
 
         let mut warnings = merged.warnings.clone();
         let mut advice = merged.advice.clone();

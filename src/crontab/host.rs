@@ -14,11 +14,11 @@ pub(crate) trait CronHost: NameLookup {
     /// `user` of `None` means the current user.
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String>;
 
-    /// Returns why a user cannot read the password file, given the password file and the
-    /// configuration file that a line names. A `user` of `None` means the current user.
+    /// Returns why a line's user cannot read the password file that the line needs, given the
+    /// password file and the configuration file that it names.
     fn why_password_is_unreadable(
         &self,
-        user: Option<&str>,
+        launch: &Launch<'_>,
         password_file: Option<&str>,
         config_file: Option<&str>,
     ) -> Option<String>;

@@ -41,6 +41,9 @@ pub struct Fields {
     /// the sources are merged.
     pub(crate) other_login: Option<Box<Fields>>,
     pub(crate) login_source: Option<LoginSource>,
+    /// A message about a line of the configuration file that was meant for the login, but has no
+    /// effect where it stands. It explains a refusal.
+    pub(crate) misplaced_setting: Option<String>,
 }
 
 /// Shows the names of the public fields, but no values, because some are secrets.

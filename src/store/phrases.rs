@@ -39,6 +39,17 @@ pub(super) const SET_PASSWORD: &str = "set DBLOCK_PASSWORD";
 pub(super) const SET_PASSWORD_OR_FILE: &str = "set DBLOCK_PASSWORD or DBLOCK_PASSWORD_FILE";
 pub(super) const ASKS_FOR_PASSWORD: &str = "asks for a password: set DBLOCK_PASSWORD";
 
+/// Drops that advice if it is a clause of its own.
+#[cfg(feature = "net")]
+pub(super) fn without_advice_to_set_password(text: &str) -> &str {
+    text.split_once(&format!(" {SET_PASSWORD}"))
+        .and_then(|(problem, _)| problem.strip_suffix([';', ':']))
+        .unwrap_or(text)
+}
+
+/// How the advice begins if a password file is root's.
+pub(crate) const IF_JOBS_RUN_AS_ANOTHER_USER: &str = "if the jobs run as another user";
+
 /// The advice if only another user has access, and its longer forms.
 pub(crate) const SWITCH_USER: &str = "run dblock as that user";
 pub(super) const SWITCH_USER_OR_NAME_HOST: &str =
@@ -73,7 +84,9 @@ pub(crate) fn shell_advice(text: &str) -> Option<(&str, ShellAdvice)> {
         return Some((problem, ShellAdvice::SetPassword));
     }
 
-    let (problem, _) = text.split_once(SWITCH_USER)?;
+    let (problem, _) = text
+        .split_once(SWITCH_USER)
+        .or_else(|| text.split_once(IF_JOBS_RUN_AS_ANOTHER_USER))?;
     Some((problem, ShellAdvice::SwitchUser))
 }
 

@@ -104,6 +104,7 @@ mod config {
     mod forms;
     mod limits;
     mod option_files;
+    mod password_files;
     mod secrets;
     mod sections;
     mod settings;

@@ -259,11 +259,11 @@ impl CronHost for Machine {
 
     fn why_password_is_unreadable(
         &self,
-        user: Option<&str>,
+        launch: &Launch<'_>,
         password_file: Option<&str>,
         config_file: Option<&str>,
     ) -> Option<String> {
-        let user = self.account(user)?.user?;
+        let user = self.account(launch.user)?.user?;
 
         let mut store = self.store.clone();
         if let Some(file) = config_file {
@@ -275,6 +275,9 @@ impl CronHost for Machine {
                 .with_file_from(&self.files)
                 .password_file()?,
         };
+        if self.sources(launch)?.overrides_password_files() {
+            return None;
+        }
         let path = user.dir.join(given.strip_prefix("~").unwrap_or(&given));
 
         let name = &user.name;

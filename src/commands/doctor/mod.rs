@@ -50,7 +50,8 @@ fn examine_and_report(mut session: Session, args: &DoctorArgs) -> Result<Exit, E
     let hosts = Hosts::examine_all(settings, timing)?;
     let has_several_hosts = hosts.are_several();
     let mut findings = hosts.into_findings(settings);
-    let about_settings = settings::findings(&session.sources)?;
+    let has_login = !settings.is_lock_file();
+    let about_settings = settings::findings(&session.sources, has_login)?;
 
     let jobs = if has_failure(&findings) {
         Overview::default()

@@ -12,10 +12,13 @@ use crate::system::shell::quote;
 
 const SETTINGS: &str = "settings";
 
-pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
+pub(super) fn findings(sources: &Sources, has_login: bool) -> Result<Vec<Finding>, ConfigError> {
     let file = sources.file()?;
     let mut findings: Vec<_> = config_file_finding(file.path()).into_iter().collect();
     findings.extend(check_file_permissions(file.path()));
+    if has_login {
+        findings.extend(check_overridden_password_file(sources));
+    }
 
     for why in settings_errors_for_all_keys(sources) {
         findings.push(Finding::warning(
@@ -47,6 +50,19 @@ pub(super) fn hidden_system_file_note(path: &Path) -> Option<String> {
 
     let path = path.display();
     Some(format!("read from {path}, so {SYSTEM_FILE} is ignored"))
+}
+
+/// The settings have been read, so a `password-file` that cannot be read was overridden.
+fn check_overridden_password_file(sources: &Sources) -> Option<Finding> {
+    let error = sources.check_password_file().err()?.to_string();
+    let (problem, _advice) = error.split_once("; ").unwrap_or((&error, ""));
+
+    Some(Finding::warning(
+        SETTINGS,
+        problem,
+        "you are logged in with another password, but cron's jobs may need this file",
+        "make sure that the user who runs the jobs can read the file",
+    ))
 }
 
 fn check_file_permissions(path: &Path) -> Option<Finding> {

@@ -80,7 +80,11 @@ fn why_cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> 
         .and_then(|locked| locked.value("config"))
         .or(job.variable("DBLOCK_CONFIG"));
     let password_file = job.variable("DBLOCK_PASSWORD_FILE");
-    let why = host.why_password_is_unreadable(job.user, password_file, config)?;
+    let launch = locked
+        .as_ref()
+        .and_then(|locked| Launch::from_locked(job, locked))
+        .or_else(|| Launch::from_store_options(job, &[]))?;
+    let why = host.why_password_is_unreadable(&launch, password_file, config)?;
     Some(job.note(why))
 }
 

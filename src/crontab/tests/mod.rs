@@ -59,11 +59,11 @@ impl CronHost for FakeHost {
 
     fn why_password_is_unreadable(
         &self,
-        user: Option<&str>,
+        launch: &Launch<'_>,
         file: Option<&str>,
         _: Option<&str>,
     ) -> Option<String> {
-        Some(format!("{} cannot read {}", user?, file?))
+        Some(format!("{} cannot read {}", launch.user?, file?))
     }
 
     fn file_for_settings(&self, _: Option<&str>) -> &'static str {

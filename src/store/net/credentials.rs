@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::server_address::Peer;
+use crate::store::phrases::without_advice_to_set_password;
 use crate::store::{Field, Fields, LoginSource, Passwords, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
@@ -57,6 +58,7 @@ pub(super) struct Keyring {
     initial: Vec<Credentials>,
     read_at: Tick,
     source: Option<LoginSource>,
+    misplaced_setting: Option<String>,
     accepted: Arc<Mutex<Option<Credentials>>>,
 }
 
@@ -73,6 +75,7 @@ impl Keyring {
             initial: Credentials::all_from_fields(fields),
             read_at: clock::now(),
             source: fields.login_source.clone(),
+            misplaced_setting: fields.misplaced_setting.clone(),
             accepted: Arc::default(),
         }
     }
@@ -87,6 +90,14 @@ impl Keyring {
     pub(super) fn set_accepted(&self, credentials: &Credentials) {
         let mut accepted = self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
         *accepted = Some(credentials.clone());
+    }
+
+    /// Returns the text of a refused login, with the misplaced setting that may have caused it.
+    pub(super) fn explain_refusal(&self, refusal: String) -> String {
+        match &self.misplaced_setting {
+            Some(setting) => format!("{}; {setting}", without_advice_to_set_password(&refusal)),
+            None => refusal,
+        }
     }
 
     fn uses_password_command(&self) -> bool {

@@ -377,6 +377,7 @@ impl Dialer {
         }
 
         let parts: Vec<String> = first_refusal
+            .map(|refusal| self.server.keyring.explain_refusal(refusal))
             .into_iter()
             .chain(candidates.remark.clone())
             .collect();

@@ -546,6 +546,16 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
         .code(78)
         .one_line(&["otherwise, grant access to user nobody"]);
 
+    fs::copy(host.file("secret"), public_file("password")).expect("a copy");
+    let with_password = format!(
+        "PATH={directory}\nDBLOCK_URL=mysql://jobs@127.0.0.1:1/ops\n\
+         DBLOCK_PASSWORD_FILE={directory}/password\n0 2 * * * nobody /opt/report.sh\n"
+    );
+    host.write("with-password", &with_password, 0o600);
+    host.install("--yes --format system with-password")
+        .code(78)
+        .one_line(&["only root may read it; grant access to user nobody"]);
+
     chown(public_file("locks"), Some(nobody.uid.as_raw()), None).expect("another owner");
     host.install("--yes cron.d/app").code(0);
     assert!(
