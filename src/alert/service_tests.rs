@@ -18,6 +18,7 @@ use crate::system::moment::HostTime;
 
 const STEP: Duration = Duration::from_secs(5);
 const MINUTE: Duration = Duration::from_secs(60);
+const KILLED: &str = "stopped by SIGTERM, and then killed";
 const NOTHING: [&str; 0] = [];
 
 fn key() -> Key {
@@ -28,6 +29,7 @@ fn key() -> Key {
 struct Run {
     grant: Grant,
     age: Duration,
+    stopped_after: Option<Duration>,
     /// `None` without `--service`, and once the first process has ended.
     report: Option<ServiceReport>,
 }
@@ -95,6 +97,7 @@ impl Fleet {
         let run = Run {
             grant: grant.clone(),
             age: Duration::ZERO,
+            stopped_after: None,
             report: None,
         };
         self.runs.insert(slot, run);
@@ -124,7 +127,10 @@ impl Fleet {
         let lasted = run.age;
         let end = match how {
             "exit 0" => ServiceEnd::Succeeded,
-            "stopped by SIGTERM" => ServiceEnd::Stopped { after: lasted },
+            "stopped by SIGTERM" | KILLED => ServiceEnd::Stopped {
+                after: run.stopped_after.unwrap_or(lasted),
+                was_killed: how == KILLED,
+            },
             _ => ServiceEnd::Failed,
         };
         report.is_proven = Uptime { lasted, end }.counts_as_up();
@@ -151,6 +157,24 @@ impl Fleet {
             sent.extend(self.pass(Duration::from_secs(seconds)));
             self.stop(0, how);
             sent.extend(self.pass(STEP));
+        }
+        sent
+    }
+
+    /// Like `keep_restarting`, for a worker that lives on for `drain` after it is asked to stop.
+    fn keep_stopping(&mut self, seconds: u64, drain: Duration, how: &str) -> Vec<String> {
+        let mut sent = Vec::new();
+        let end = self.elapsed + 30 * MINUTE;
+        while self.elapsed < end {
+            self.start(0, "web-1");
+            sent.extend(self.pass(Duration::from_secs(seconds)));
+
+            let run = self.runs.get_mut(&0).expect("a run");
+            run.stopped_after = Some(run.age);
+            sent.extend(self.pass(drain));
+
+            self.stop(0, how);
+            sent.extend(self.pass(2 * STEP));
         }
         sent
     }
@@ -209,7 +233,7 @@ impl Fleet {
             if run.age.as_secs() % MIN_UPTIME.as_secs() == 0
                 && let Some(report) = &mut run.report
             {
-                report.is_proven = true;
+                report.is_proven = records::counts_as_up_while_running(run.age, run.stopped_after);
                 report.apply(&mut self.rows, now);
             }
         }
@@ -631,4 +655,34 @@ fn a_host_is_not_said_to_have_died_until_its_lease_has_expired() {
     fleet.lose_host(0);
     assert_eq!(fleet.pass(3 * MINUTE), NOTHING);
     fleet.assert_says(&["on web-3, which then died"]);
+}
+
+#[test]
+fn a_worker_that_is_stopped_early_and_killed_at_each_start_pages_once_and_does_not_recover() {
+    for kill_after in [MINUTE / 2, MINUTE, 2 * MINUTE] {
+        let mut fleet = Fleet::running(2 * MINUTE);
+        fleet.stop(0, "stopped by SIGTERM");
+        assert_eq!(
+            fleet.keep_stopping(35, kill_after, KILLED),
+            ["DOWN Critical"]
+        );
+
+        fleet.start(0, "web-1");
+        assert_eq!(fleet.pass(2 * MINUTE), ["recovered"]);
+    }
+}
+
+#[test]
+fn a_worker_that_drains_slowly_or_is_stopped_late_pages_nobody() {
+    for (seconds, drain, how) in [
+        (5, MINUTE, "stopped by SIGTERM"),
+        (35, 2 * MINUTE, "stopped by SIGTERM"),
+        (5, 20 * MINUTE, "stopped by SIGTERM"),
+        (5, 20 * MINUTE, KILLED),
+        (40, MINUTE, KILLED),
+    ] {
+        let mut fleet = Fleet::running(2 * MINUTE);
+        fleet.stop(0, "stopped by SIGTERM");
+        assert_eq!(fleet.keep_stopping(seconds, drain, how), NOTHING);
+    }
 }

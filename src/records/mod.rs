@@ -56,6 +56,7 @@ pub(crate) use runs::{JobEndCause, RecordedRunState, Run, TriedDue, mark_restart
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use service::{
     MIN_UPTIME, MIN_UPTIME_IF_CLEAN, Service, ServiceEnd, ServiceReport, ServiceRun, Uptime,
+    counts_as_up_while_running,
 };
 pub(crate) use stamp::Stamp;
 pub(crate) use variants::{Variants, mark_suspicion_notified};

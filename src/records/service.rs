@@ -20,6 +20,10 @@ pub(crate) const MIN_UPTIME: Duration = Duration::from_secs(60);
 /// stops a worker after about 30 s, and that has to page.
 pub(crate) const MIN_UPTIME_IF_CLEAN: Duration = Duration::from_secs(40);
 
+/// How long into a run an early stop holds back the confirmation. It is well short of the downtime
+/// that pages, so a healthy worker may take as long as it needs to finish its tasks.
+const LONGEST_HOLD_BACK: Duration = Duration::from_secs(3 * 60);
+
 /// With texts of this length, two runs fit into the row even if each character has to be escaped.
 const TEXT_CHARS: usize = 64;
 
@@ -231,8 +235,35 @@ pub(crate) enum ServiceEnd {
     /// dblock was asked to stop it, this long after its start.
     Stopped {
         after: Duration,
+        /// Whether it then ended by SIGKILL, as it does after `--kill-after`.
+        was_killed: bool,
     },
     LostLease,
+}
+
+impl ServiceEnd {
+    /// Returns whether the process was stopped early and had to be killed, like a worker that hangs
+    /// at its start and is stopped by a watchdog.
+    pub(crate) fn is_kill_after_early_stop(self) -> bool {
+        matches!(self, Self::Stopped { after, was_killed: true } if is_early(after))
+    }
+}
+
+fn is_early(stopped_after: Duration) -> bool {
+    stopped_after < MIN_UPTIME_IF_CLEAN
+}
+
+/// Returns whether a first process that is still alive counts as up. After an early stop, that
+/// depends on how it will end.
+pub(crate) fn counts_as_up_while_running(
+    lasted: Duration,
+    stopped_after: Option<Duration>,
+) -> bool {
+    if stopped_after.is_some_and(is_early) {
+        lasted >= LONGEST_HOLD_BACK
+    } else {
+        lasted >= MIN_UPTIME
+    }
 }
 
 impl Uptime {
@@ -240,10 +271,10 @@ impl Uptime {
     pub(crate) fn counts_as_up(self) -> bool {
         match self.end {
             ServiceEnd::LostLease => false,
+            end if end.is_kill_after_early_stop() => false,
             _ if self.lasted >= MIN_UPTIME => true,
             ServiceEnd::Succeeded => self.lasted >= MIN_UPTIME_IF_CLEAN,
-            // A slow shutdown must not make up for an early stop.
-            ServiceEnd::Stopped { after } => after >= MIN_UPTIME_IF_CLEAN,
+            ServiceEnd::Stopped { after, .. } => !is_early(after),
             ServiceEnd::Failed => false,
         }
     }
@@ -257,8 +288,8 @@ pub(crate) struct ServiceReport {
     /// Whether the store has yet to hear of this run. Only such a report declares the service, so a
     /// running holder never undoes `dblock retire`.
     pub is_first: bool,
-    /// Whether the first process has lived for [`MIN_UPTIME`] or, if it has ended,
-    /// [counts](Uptime::counts_as_up).
+    /// Whether the first process counts as up: [while it runs](counts_as_up_while_running), or
+    /// [once it has ended](Uptime::counts_as_up).
     pub is_proven: bool,
     /// How that process has ended, once it has.
     pub end: Option<String>,
@@ -364,16 +395,36 @@ mod tests {
     }
 
     #[test]
-    fn neither_a_slow_shutdown_nor_a_lost_lease_makes_a_run_count() {
+    fn a_run_does_not_count_after_an_early_stop_and_a_kill_or_after_a_lost_lease() {
         let counts = |seconds, end| {
             let lasted = Duration::from_secs(seconds);
             Uptime { lasted, end }.counts_as_up()
         };
-        let after = Duration::from_secs(30);
+        let stopped = |seconds, was_killed| ServiceEnd::Stopped {
+            after: Duration::from_secs(seconds),
+            was_killed,
+        };
 
-        assert!(!counts(55, ServiceEnd::Stopped { after }));
+        assert!(!counts(55, stopped(30, false)));
+        assert!(counts(60, stopped(30, false)));
+        assert!(!counts(99, stopped(39, true)));
+        assert!(counts(41, stopped(40, true)));
         assert!(!counts(600, ServiceEnd::LostLease));
         assert!(counts(60, ServiceEnd::Failed));
+    }
+
+    #[test]
+    fn only_an_early_stop_holds_back_the_confirmation_and_only_for_three_minutes() {
+        let counts = |seconds, stopped_after: Option<u64>| {
+            let lasted = Duration::from_secs(seconds);
+            counts_as_up_while_running(lasted, stopped_after.map(Duration::from_secs))
+        };
+
+        assert!(!counts(59, None));
+        assert!(counts(60, None));
+        assert!(counts(60, Some(40)));
+        assert!(!counts(179, Some(39)));
+        assert!(counts(180, Some(39)));
     }
 
     #[test]

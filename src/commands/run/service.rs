@@ -3,8 +3,8 @@
 //! The reports have a thread and a connection of their own, so a write that hangs cannot delay a
 //! renewal or a kill.
 
-use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::job::outcome::{JobLease, Outcome};
 use crate::job::supervisor::{RunPlan, Supervisor};
 use crate::lock::{Grant, Key};
 use crate::output::Console;
-use crate::records::{MIN_UPTIME, ServiceEnd, ServiceReport, Uptime};
+use crate::records::{MIN_UPTIME, ServiceEnd, ServiceReport, Uptime, counts_as_up_while_running};
 use crate::store::{Endpoint, Limits, Store, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::{Ended, Scope};
@@ -39,7 +39,7 @@ pub(super) struct ServiceReporter {
     console: Console,
     started_at: Tick,
     /// How long the service had run when dblock was asked to stop it.
-    stopped_after: Option<Duration>,
+    stopped_after: Arc<OnceLock<Duration>>,
     has_exited_at_once: bool,
     has_leftovers: bool,
 }
@@ -61,6 +61,7 @@ impl ServiceReporter {
         let key = grant.key.clone();
         let (ends, end) = mpsc::channel();
         let (done_sender, done) = mpsc::channel();
+        let stopped_after = Arc::default();
         let writer = Writer {
             endpoint: Arc::clone(&settings.endpoint),
             limits: Limits {
@@ -76,6 +77,7 @@ impl ServiceReporter {
                 end: None,
             },
             console,
+            stopped_after: Arc::clone(&stopped_after),
             end,
             _done: done_sender,
         };
@@ -88,7 +90,7 @@ impl ServiceReporter {
             plan,
             console,
             started_at: clock::now(),
-            stopped_after: None,
+            stopped_after,
             has_exited_at_once: false,
             has_leftovers: false,
         }
@@ -115,16 +117,19 @@ impl ServiceReporter {
     pub(super) fn observe(&mut self, ended: Option<Ended>, machine: &Supervisor) {
         let lasted = clock::now() - self.started_at;
         if machine.stop_signal().is_some() {
-            self.stopped_after.get_or_insert(lasted);
+            self.stopped_after.get_or_init(|| lasted);
         }
         let Some(ended) = ended else {
             return;
         };
 
         let has_lost_lease = matches!(machine.job_lease(), JobLease::Lost);
-        let end = match self.stopped_after {
+        let end = match self.stopped_after.get() {
             _ if has_lost_lease => ServiceEnd::LostLease,
-            Some(after) => ServiceEnd::Stopped { after },
+            Some(&after) => ServiceEnd::Stopped {
+                after,
+                was_killed: ended.is_by_sigkill(),
+            },
             None if self.plan.accepted.is_success(&Outcome::Ended(ended)) => ServiceEnd::Succeeded,
             None => ServiceEnd::Failed,
         };
@@ -133,6 +138,12 @@ impl ServiceReporter {
 
         let how = match (machine.stop_signal(), ended) {
             _ if has_lost_lease => "its lease was lost or revoked".to_owned(),
+            (Some(number), _) if end.is_kill_after_early_stop() => {
+                format!(
+                    "stopped early by {}, and then killed",
+                    signals::name(number)
+                )
+            }
             (Some(number), _) => format!("stopped by {}", signals::name(number)),
             (None, Ended::Exited(status)) => format!("exit {status}"),
             (None, Ended::Signaled(number)) => signals::name(number),
@@ -175,6 +186,7 @@ struct Writer {
     store: Option<Box<dyn Store>>,
     report: ServiceReport,
     console: Console,
+    stopped_after: Arc<OnceLock<Duration>>,
     end: Receiver<LastReport>,
     _done: Sender<()>,
 }
@@ -192,8 +204,11 @@ impl Writer {
                 Ok(end) => break end,
                 Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {
-                    next_at = clock::now() + MIN_UPTIME;
-                    self.report.is_proven = true;
+                    let now = clock::now();
+                    next_at = now + MIN_UPTIME;
+                    let stopped_after = self.stopped_after.get().copied();
+                    self.report.is_proven =
+                        counts_as_up_while_running(now - started_at, stopped_after);
                     self.write().ok();
                 }
             }

@@ -21,6 +21,12 @@ pub enum Ended {
     Signaled(i32),
 }
 
+impl Ended {
+    pub(crate) fn is_by_sigkill(self) -> bool {
+        self == Self::Signaled(libc::SIGKILL)
+    }
+}
+
 impl fmt::Display for Ended {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -7,7 +7,7 @@ use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::Signal::SIGTERM;
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::compat::hosts::{Host, Store};
 use crate::support::store::TestStore;
@@ -180,6 +180,54 @@ mod real_durations {
             let is_down_since_start = (40..60).any(|seconds| text.contains(&format!("{seconds}s")));
             assert_eq!(is_down_since_start, !counts, "{text}");
         }
+    }
+
+    #[test]
+    #[ignore = "tests/long"]
+    fn a_run_that_is_stopped_early_counts_unless_it_is_killed_within_three_minutes() {
+        let store = TestStore::on_one_server();
+        let stop_at_once = |key: &str, kill_after: &str, seconds: u32| {
+            let run = store.run(key);
+            let run = run.args([
+                "--service",
+                "--kill-mode",
+                "mixed",
+                "--kill-after",
+                kill_after,
+            ]);
+            // The trap comes before the line that `hold` would print.
+            let mut service = run
+                .job(&format!("trap '' TERM; echo $$; exec sleep {seconds}"))
+                .start();
+            service.job();
+            service.signal(SIGTERM);
+            service
+        };
+        // Until a run counts, the record has the time of the declaration.
+        let is_up = |key: &str| {
+            let record = store.query(&format!(
+                "SELECT command FROM dblock_lock WHERE lock_key='{key}' AND slot=59994"
+            ));
+            let record: serde_json::Value = serde_json::from_str(&record[0][0]).expect("a record");
+            record["confirmed_at"] != record["last"]["started_at"]
+        };
+
+        let killed = stop_at_once("killed", "70s", 900);
+        let drained = stop_at_once("drained", "10m", 70);
+        let draining = stop_at_once("draining", "10m", 200);
+
+        killed.wait_within(2 * MINUTE).signal(SIGKILL);
+        drained.wait_within(MINUTE).code(0);
+        assert_eq!(
+            ["killed", "drained", "draining"].map(is_up),
+            [false, true, false]
+        );
+
+        wait::within(2 * MINUTE, "the long drain to count", || {
+            wait::check(is_up("draining"), draining.facts())
+        });
+        draining.assert_running();
+        draining.wait_within(MINUTE).code(0);
     }
 
     #[test]
