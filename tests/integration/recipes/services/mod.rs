@@ -2,10 +2,14 @@
 
 mod supervisord;
 
+use std::fs;
+
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
+use super::alerts::promtool;
 use super::{Host, assert_systemd_accepts, cron_command, inline_code, recipe_in};
 use crate::support::dblock::Dblock;
+use crate::support::process::Process;
 use crate::support::store::TestStore;
 
 const PAGE: &str = include_str!("../../../../docs/services.md");
@@ -116,6 +120,94 @@ fn the_cron_entry_of_earlier_manuals_still_works() {
 #[test]
 fn systemd_accepts_the_unit() {
     assert_systemd_accepts(&Host::new(&[]), &[("worker.service", example("systemd"))]);
+}
+
+/// `tests/matrix systemd` runs it.
+#[test]
+fn systemd_accepts_the_unit_with_a_watchdog() {
+    let unit = example("Replace a worker that hangs");
+    assert_systemd_accepts(&Host::new(&[]), &[("worker.service", unit)]);
+}
+
+#[test]
+fn the_alert_has_the_last_line_of_a_crash_only_with_keep_output() {
+    for (option, has_line) in [("", false), (inline_code(PAGE, "--keep-output"), true)] {
+        let host = Host::new(&[]);
+        host.program("worker", "echo 'KeyError: QUEUE_URL' >&2; exit 1");
+        let command = example("# Services").replace("-- /opt/", &format!("{option} -- "));
+        host.call(&command).run().code(1);
+
+        let later = "DONT_FAKE_MONOTONIC=1 faketime -f +6m dblock alert";
+        let alert = host.call(later).run().code(0);
+        assert!(alert.text().contains("worker: DOWN"), "{alert:?}");
+        assert_eq!(alert.text().contains("QUEUE_URL"), has_line, "{alert:?}");
+    }
+}
+
+/// Host `b` stops writing its file while the standby is still there.
+#[test]
+fn prometheus_notices_a_lost_standby_but_not_a_deployment() {
+    let host = host_with_worker();
+    let start = |machine| unit_command(&host, example("systemd"), "ExecStart=", machine).start();
+    let waiters = || {
+        let metrics = host.call("dblock metrics worker").run().code(0);
+        let mut lines = metrics.text().lines();
+        let value = lines.find_map(|line| line.strip_prefix("dblock_key_waiters{key=\"worker\"} "));
+        value.expect("the series").to_owned()
+    };
+
+    let mut active = start("web-1");
+    active.job();
+    let alone = waiters();
+    let _standby = start("web-2");
+    host.wait_for_waiters("worker", 1);
+    let with_standby = waiters();
+
+    let rule = example("Notice that the standby").replace('\n', "\n  ");
+    let rules = format!("groups:\n- name: standby\n  rules:\n  {rule}\n");
+    let test = format!(
+        r#"
+rule_files: [rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: dblock_key_waiters{{key="worker",instance="a"}}
+        values: {with_standby}x100 {alone}x4 {with_standby}x94 {alone}x100
+      - {{series: 'dblock_key_waiters{{key="worker",instance="b"}}', values: {with_standby}x300}}
+      - {{series: 'dblock_key_waiters{{key="report",instance="a"}}', values: 0x300}}
+      - {{series: 'dblock_collected_timestamp_seconds{{instance="a"}}', values: 0+60x300}}
+      - {{series: 'dblock_collected_timestamp_seconds{{instance="b"}}', values: 0x300}}
+    promql_expr_test:
+      - {{expr: 'last_over_time(ALERTS{{alertstate="firing"}}[4h])', eval_time: 250m}}
+    alert_rule_test:
+      - {{alertname: DblockNoStandby, eval_time: 270m, exp_alerts: [exp_labels: {{key: worker}}]}}
+"#
+    );
+    fs::write(host.store.file("rules.yml"), rules).expect("a file");
+    fs::write(host.store.file("test.yml"), test).expect("a file");
+
+    let promtool = promtool().args(["test", "rules"]);
+    promtool.arg(host.store.file("test.yml")).run().code(0);
+}
+
+#[test]
+fn an_agent_that_is_started_outside_dblock_survives_a_takeover() {
+    let host = host_with_worker();
+    host.program("worker", &format!("sleep 600 &\n{WORKER}"));
+    let service = example("# Services").replace("/opt/", "");
+    let mut first = host
+        .call(&format!(
+            "sleep 600 >/dev/null 2>&1 & echo $!; exec {service}"
+        ))
+        .start();
+    let [agent, worker] = [0, 1].map(|line| Process::printed(&first.lines(2)[line]));
+    let mut standby = host.call(&format!("exec {service}")).start();
+    host.wait_for_waiters("worker", 1);
+
+    worker.signal(SIGKILL);
+    standby.job();
+    assert!(agent.is_alive());
+    agent.signal(SIGKILL);
 }
 
 #[test]
