@@ -6,7 +6,7 @@ use super::incident::{Incident, REMINDER_INTERVAL};
 use super::memory::Causes;
 use super::notification::{Alert, Notification};
 use super::sent::Sent;
-use crate::health::{Diagnosis, DiagnosisKind, describe_misses};
+use crate::health::{Diagnosis, DiagnosisKind, describe_misses, with_advice_if_unexplained};
 use crate::records::journal::Missed;
 use crate::schedule::MissKind;
 use crate::system::moment::StoreTime;
@@ -144,8 +144,9 @@ impl NewGap {
             && outage.has_caused_gap(facts, self.missed)
         {
             diagnosis.headline += &format!("; {}", outage.describe(facts.now));
+            return diagnosis;
         }
-        diagnosis
+        with_advice_if_unexplained(diagnosis, self.missed, facts)
     }
 
     fn describe(&self, incident: &Incident<'_>) -> Diagnosis {

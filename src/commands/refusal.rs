@@ -25,7 +25,8 @@ pub(super) struct Refused {
     pub holder: Option<Box<Holder>>,
     /// Whether cron has recently mailed the same problem from this host.
     pub is_repeated: bool,
-    /// `explanation` and `advice` follow the reason in the message, but not in the report.
+    /// These surround the reason in the message, but not in the report.
+    preface: String,
     explanation: String,
     advice: String,
 }
@@ -73,6 +74,7 @@ impl Refused {
             reason: Some(reason),
             holder: None,
             is_repeated: false,
+            preface: String::new(),
             explanation: String::new(),
             advice: String::new(),
         }
@@ -112,7 +114,22 @@ impl Refused {
         }
     }
 
+    /// Returns the refusal of a command without `--every`.
     pub(super) fn from_refusal(refusal: Refusal, claim: &Claim) -> Self {
+        let has_waited = matches!(refusal, Refusal::Busy(_) | Refusal::WaitEndedInOutage(_));
+        let mut refused = Self::without_preface(refusal, claim);
+
+        // The reason alone reads like one more of the lines that were printed during the wait.
+        if let WaitLimit::For(limit) = claim.wait_limit
+            && has_waited
+            && !limit.is_zero()
+        {
+            refused.preface = format!("gave up after waiting {}: ", output::format_duration(limit));
+        }
+        refused
+    }
+
+    fn without_preface(refusal: Refusal, claim: &Claim) -> Self {
         let key = &claim.key;
         match refusal {
             Refusal::Busy(rows) | Refusal::Skipped(_, rows) => {
@@ -182,7 +199,7 @@ impl Refused {
             // A scheduled start has already waited for the store, so do not suggest
             // `--connect-timeout`.
             Refusal::Failed(error) => error.into(),
-            other => Self::from_refusal(other, claim),
+            other => Self::without_preface(other, claim),
         };
         refused.reason = refused
             .reason
@@ -257,7 +274,7 @@ impl Refused {
             return self.exit;
         };
 
-        let problem = format!("{reason}{}", self.explanation);
+        let problem = format!("{}{reason}{}", self.preface, self.explanation);
         let line = format!("{problem}{}", self.advice);
         match self.kind {
             _ if self.is_repeated => console.report_waiting(&line),

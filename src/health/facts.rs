@@ -249,6 +249,26 @@ impl<'a> Facts<'a> {
         self.schedule?.job.host_of_at_most_once_run()
     }
 
+    /// Returns whether a recent run of the job had `--at-most-once`.
+    pub(super) fn uses_at_most_once(&self) -> bool {
+        self.past.details.has_at_most_once()
+            || self
+                .schedule
+                .is_some_and(|state| !state.job.records.at_most_once_runs().is_empty())
+    }
+
+    /// Returns whether a job is only declared: no host has ever started it.
+    pub(crate) fn has_never_started(&self) -> bool {
+        // A store without a history has only the schedule's records.
+        let has_records = self.schedule.is_some_and(|state| {
+            state.advice().last_start().is_some() || state.job.failed_at().is_some()
+        });
+        self.last_success().is_none()
+            && self.past.last.is_none()
+            && !self.rows.iter().any(|row| row.kind == Kind::Run)
+            && !has_records
+    }
+
     /// Returns when the last trouble was resolved, and the text `by WHOM: WHY`. Checks both the
     /// history and the schedule, because either may be missing.
     pub(crate) fn resolution(&self) -> Option<(StoreTime, String)> {

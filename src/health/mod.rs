@@ -25,5 +25,7 @@ pub(crate) use overview::Overview;
 pub(crate) use past::{Past, RUNS_JUDGED, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
-pub(crate) use rules::{PAST_TROUBLE_RETENTION, describe_misses, is_recent};
+pub(crate) use rules::{
+    PAST_TROUBLE_RETENTION, describe_misses, is_recent, with_advice_if_unexplained,
+};
 pub(crate) use service::TOLERATED_DOWNTIME;

@@ -61,16 +61,19 @@ pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
 /// a job may do the wrong thing, still succeed, and so close its incident.
 const SET_VARIABLES: &str = "first export any variables that the job needs";
 
-/// Returns what to do before running a job with no recorded start.
-fn advice_before_first_run(facts: Facts<'_>) -> String {
+/// The same for a command that the user copies from the crontab, often because it reads a variable.
+const SET_CRONTABS_VARIABLES: &str = "first export any variables that the crontab sets";
+
+/// Returns what to do before running a job with no recorded start. It ends with `set_variables`.
+fn advice_before_first_run(facts: Facts<'_>, set_variables: &str) -> String {
     // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
     if facts.past.details.has_at_most_once() {
         format!(
             "the job uses --at-most-once, so make sure that no host has already started this run; \
-             {SET_VARIABLES}"
+             {set_variables}"
         )
     } else {
-        SET_VARIABLES.to_owned()
+        set_variables.to_owned()
     }
 }
 
@@ -78,7 +81,11 @@ fn advice_before_first_run(facts: Facts<'_>) -> String {
 pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
     let who = facts.last_runner()?;
     let command = rerun_command(facts, who, false)?;
-    let effect = format!("as {}; {}", who.user, advice_before_first_run(facts));
+    let effect = format!(
+        "as {}; {}",
+        who.user,
+        advice_before_first_run(facts, SET_VARIABLES)
+    );
     Some(FollowUp::only_on_card("run it", command).with_effect(&effect))
 }
 
@@ -176,15 +183,21 @@ impl<'a> Rerun<'a> {
                 self.who,
             );
         }
-        if let Some(step) = advice_if_key_is_busy(facts) {
+        if let Some(step) = advice_if_key_is_busy(facts, kind) {
             return Diagnosis::new(kind, headline, &step);
         }
 
         let command = self.who.and_then(|who| rerun_command(facts, who, false));
-        let mut effect = self.circumstances.join(", ");
-        if command.is_some() && facts.schedule.is_some() {
-            effect += &format!("; {}", advice_before_first_run(facts));
+        let mut remarks = vec![self.circumstances.join(", ")];
+        if facts.schedule.is_some() {
+            let set_variables = match command {
+                Some(_) => SET_VARIABLES,
+                None => SET_CRONTABS_VARIABLES,
+            };
+            remarks.push(advice_before_first_run(facts, set_variables));
         }
+        remarks.retain(|remark| !remark.is_empty());
+        let effect = remarks.join("; ");
 
         let mut diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::with_command_step(kind, headline, &command),
@@ -242,7 +255,7 @@ fn with_at_most_once_choices(
 }
 
 /// Returns what to do instead of a new run, if somebody else has the key or is next in line.
-fn advice_if_key_is_busy(facts: Facts<'_>) -> Option<String> {
+fn advice_if_key_is_busy(facts: Facts<'_>, kind: DiagnosisKind) -> Option<String> {
     if let Some(row) = facts.blocking_row() {
         let host = &row.claimant.host;
         let left = format_duration(row.remaining);
@@ -259,5 +272,27 @@ fn advice_if_key_is_busy(facts: Facts<'_>) -> Option<String> {
 
     let waiter = facts.waiters.first()?;
     let next = describe_successor(facts.key, facts.rows, Some(waiter));
-    Some(format!("wait: {next}"))
+    if kind != DiagnosisKind::HostDied || facts.uses_at_most_once() {
+        return Some(format!("wait: {next}"));
+    }
+
+    // A waiter that has died too stays listed for a while, and this may be the only page.
+    let status = facts.suggester.command_for_key("status", facts.key);
+    Some(format!(
+        "wait: {next}; if '{status}' still shows this problem in five minutes, run the job"
+    ))
+}
+
+/// Adds the check that finds time fields which were edited without their `--every`.
+pub(super) fn with_check_of_crontab(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    let check = format!(
+        "crontab -l | {}",
+        facts.suggester.command("crontab --check")
+    );
+    let condition = "if its crontab line was edited";
+    diagnosis.with_follow_up(FollowUp::new(
+        "edited?",
+        condition,
+        NextStep::Command(check),
+    ))
 }

@@ -84,6 +84,14 @@ impl ScheduleState {
             .unwrap_or(MissKind::Lost)
     }
 
+    /// Returns whether a gap cannot be due to the times of the crontab line: the key was blocked, or a
+    /// host came on time and then had no success.
+    pub(crate) fn is_line_blameless_for(&self, gap: Missed) -> bool {
+        self.is_covered_by_maintenance(gap.first, gap.last)
+            || self.job.host_of_at_most_once_run_in(gap).is_some()
+            || self.advice().had_punctual_start_in(gap.first..=gap.last)
+    }
+
     /// Removes an interrupted run's due time from the maintenance window. Maintenance excuses only
     /// runs that it kept from starting. This must be stored in the window, because the next run
     /// overwrites the record of the interrupted one.

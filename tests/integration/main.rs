@@ -144,5 +144,6 @@ mod commands {
     mod silences;
     mod suggestions;
     mod watch;
+    mod what_happened;
     mod while_pid;
 }

@@ -484,21 +484,29 @@ fn diagnose_late(facts: Facts<'_>) -> Option<Diagnosis> {
         "overdue for {}",
         format_duration(schedule.job.overdue_by()?)
     );
-    if let Some(row) = facts.blocking_row() {
-        headline += &format!("; the key is {}", describe_obstacle(row));
-    } else if let Some(at) = facts.past.refused_at {
-        headline += &format!("; the key was busy at {}", facts.format_time(at));
+    let cause = match (facts.blocking_row(), facts.past.refused_at) {
+        (Some(row), _) => Some(format!("the key is {}", describe_obstacle(row))),
+        (None, Some(at)) => Some(format!("the key was busy at {}", facts.format_time(at))),
+        (None, None) => None,
+    };
+    if let Some(cause) = &cause {
+        headline += &format!("; {cause}");
     } else if let Some((host, at)) = schedule.advice().last_start()
         && at >= schedule.job.first_open_due_time()
     {
+        // That host may still be waiting for the preferred one.
         headline += &format!(
-            "; {host} started it at {}, but no result was recorded",
+            "; {host} was asked to run it at {}, and has not reported a result",
             facts.format_time(at)
         );
     }
 
     let rerun = Rerun::as_same_user_and_host(facts.last_runner());
-    Some(rerun.diagnosis(facts, DiagnosisKind::Late, &headline))
+    let diagnosis = rerun.diagnosis(facts, DiagnosisKind::Late, &headline);
+    if cause.is_some() || facts.host_of_at_most_once_run().is_some() {
+        return Some(diagnosis);
+    }
+    Some(suggestions::with_check_of_crontab(diagnosis, facts))
 }
 
 /// A job has recovered, but its recently missed due times have not been notified yet.
@@ -508,7 +516,23 @@ fn diagnose_missed(facts: Facts<'_>) -> Option<Diagnosis> {
     if missed.is_notified || !is_recent(missed.last, schedule) {
         return None;
     }
-    Some(describe_misses(missed, facts))
+    let diagnosis = describe_misses(missed, facts);
+    Some(with_advice_if_unexplained(diagnosis, missed, facts))
+}
+
+/// Adds the check of the crontab to a MISSED, unless the job's records point to another cause.
+pub(crate) fn with_advice_if_unexplained(
+    diagnosis: Diagnosis,
+    missed: Missed,
+    facts: Facts<'_>,
+) -> Diagnosis {
+    if facts
+        .schedule
+        .is_some_and(|state| state.is_line_blameless_for(missed))
+    {
+        return diagnosis;
+    }
+    suggestions::with_check_of_crontab(diagnosis, facts)
 }
 
 /// Returns whether a due time is recent enough to report.

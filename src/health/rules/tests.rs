@@ -299,6 +299,9 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; if it does not need to run again: dblock resolve k --reason TEXT)
         expired 3h, waiter
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
+            wait: db-1 is next in line; if 'dblock status k' still shows this problem in five minutes, run the job
+        cron, at-most-once, ok 53h, expired 29h, waiter
+            HOST DIED: started 1d 5h ago by deploy@web-2, which then died or could not reach the store
             wait: db-1 is next in line
         daily, ok 2d, unnoted, died 5h
             HOST DIED: started at <5h> by deploy@web-2, which then died or could not reach the store
@@ -317,7 +320,7 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first export any variables that the job needs)
         cron, ok 29h, failed 5h, no-history
             FAILING: the last run failed at <5h> on web-2 (exit 3)
-            run its crontab line by hand (once the cause is fixed)
+            run its crontab line by hand (once the cause is fixed; first export any variables that the crontab sets)
         failed 2h, failed 1h, held 1m
             FAILING: failed 2 times since <2h>, most recently on web-2 (exit 3)
             wait: web-2 is running it now

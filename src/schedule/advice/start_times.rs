@@ -1,6 +1,7 @@
 //! Evidence that the scheduler starts a job at other times than `--every` says: too often, too
 //! late or too rarely.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use jiff::tz::{Offset, TimeZone};
@@ -96,6 +97,16 @@ impl<'a> Advice<'a> {
     pub(crate) fn was_started_late(&self) -> bool {
         let last = self.job.records.due_times().last();
         last.is_some_and(|record| self.is_late(record))
+    }
+
+    /// Returns whether a host came on time for one of these due times.
+    pub(in crate::schedule) fn had_punctual_start_in(
+        &self,
+        span: RangeInclusive<StoreTime>,
+    ) -> bool {
+        self.job.records.due_times().iter().any(|record| {
+            span.contains(&record.stamp.at.taken_as_store_time()) && !self.is_late(record)
+        })
     }
 
     /// Returns whether each of the last two invocations followed a due time that had no invocation.

@@ -243,7 +243,7 @@ impl<'a> Sections<'a> {
         let schedules = &self.overview.schedules;
         let new = schedules
             .iter()
-            .filter(|schedule| self.has_never_run(schedule.job.key()))
+            .filter(|schedule| self.overview.facts(schedule.job.key()).has_never_started())
             .count();
         let on_time = schedules.len() - new;
 
@@ -260,12 +260,6 @@ impl<'a> Sections<'a> {
             _ => sentences.push(format!("{new} jobs have not run yet.")),
         }
         sentences.join(" ")
-    }
-
-    /// Returns whether a job is only declared, and has never run.
-    fn has_never_run(&self, key: &Key) -> bool {
-        let facts = self.overview.facts(key);
-        facts.last_success().is_none() && facts.past.last.is_none() && facts.rows.is_empty()
     }
 
     /// Keeps what fits into `room` lines, and returns a footer that counts the rest.
@@ -297,7 +291,8 @@ impl<'a> Sections<'a> {
             rest.push(format!("{} idle", idle.len()));
             let all_on_time = idle
                 .iter()
-                .all(|key| self.overview.schedule_of(key).is_some() && !self.has_never_run(key));
+                .map(|key| self.overview.facts(key))
+                .all(|facts| facts.schedule.is_some() && !facts.has_never_started());
             if all_on_time {
                 rest.push("all on time".to_owned());
             }

@@ -187,10 +187,15 @@ fn detail_cells(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
             .job
             .overdue_by()
             .unwrap_or(schedule.job.time_since_done_or_created());
-        return vec![
-            format_duration(age),
-            describe_last_success(schedule, overview.now),
-        ];
+        let is_new = overview.facts(line.key).has_never_started()
+            && !schedule.job.is_overdue()
+            && schedule.job.records.resolution.is_none();
+        let last_run = if is_new {
+            format!("not run yet, due {}", format_frequency(schedule))
+        } else {
+            describe_last_success(schedule, overview.now)
+        };
+        return vec![format_duration(age), last_run];
     }
     let [row, others @ ..] = &line.rows[..] else {
         let Some(service) = overview.services.get(line.key) else {

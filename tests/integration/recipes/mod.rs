@@ -8,6 +8,7 @@ mod deploying;
 mod morning;
 mod moving;
 mod pipelines;
+mod pitfalls;
 mod prometheus_rules;
 mod readme;
 mod screen;
