@@ -75,6 +75,7 @@ mod store {
     mod logins;
     mod postgres;
     mod redis;
+    mod row_count;
     mod row_lock;
     mod schema_advice;
     mod sessions;

@@ -217,7 +217,10 @@ impl PostgresStore {
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
         let vacate = locks::vacate_sql(&SQL.is_freed_by_sql(grant, end));
         let vacated = match last {
-            Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, vacate),
+            Some(last) => {
+                last.push::<ReconnectingClient>(&mut packet, grant, end, vacate)
+                    .1
+            }
             None => packet.push(vacate),
         };
         let closed = match (end, last) {

@@ -2,10 +2,11 @@
 //!
 //! Each write is conditional and depends on the writes before it. After a conflict, the rule is
 //! applied again to the rows as written so far. Where possible, the writes are sent as a *chain*:
-//! one transaction in which each write takes effect only if the previous write did.
+//! one transaction in which each write takes effect only if the previous write did. If a chain stops
+//! short, the rest of it is sent as separate statements.
 
 use super::dialect::set_list;
-use super::packet::{Handle, Packet};
+use super::packet::{Handle, Packet, StatementResult};
 use super::server::{KeyRows, LockTable};
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Key, Now, Row, is_state_slot, write_order};
@@ -88,22 +89,23 @@ impl StateChange {
         self.removed.is_empty() && !self.writes.iter().skip(1).any(|write| write.is_insert)
     }
 
-    /// Adds the chain to a transaction. Returns its last write, and a condition that holds if all
+    /// Adds the chain to a transaction. Returns its writes, and a condition that holds if all
     /// have taken effect.
     pub(super) fn push_chain<T: LockTable + ?Sized>(
         &self,
         packet: &mut Packet,
-    ) -> (Option<Handle>, String) {
-        let mut last = None;
+    ) -> (Vec<Handle>, String) {
+        let mut handles = Vec::new();
         let mut condition = "TRUE".to_owned();
         for Write { row, statement, .. } in &self.writes {
-            last = Some(match last {
-                None => packet.push(statement),
-                Some(_) => packet.push(format!("{statement} AND {condition}")),
+            handles.push(if handles.is_empty() {
+                packet.push(statement)
+            } else {
+                packet.push(format!("{statement} AND {condition}"))
             });
             condition = T::write_succeeded_condition(row, packet);
         }
-        (last, condition)
+        (handles, condition)
     }
 
     /// Writes the change. Returns `false` if another host has changed a row that was to be written.
@@ -111,8 +113,39 @@ impl StateChange {
         if self.writes.len() > 1 && self.can_be_chained() && table.can_combine_writes() {
             return self.store_as_chain(table);
         }
+        self.store_separately(table, 0)
+    }
 
-        for write in &self.writes {
+    /// Completes a committed chain, given the `results` of its packet. Returns what [`Self::store`] does.
+    ///
+    /// A later write may have been left out only because its condition was wrong: RDS Proxy does not
+    /// support `ROW_COUNT()` in a packet. After a real conflict, it fails again by itself. Going on
+    /// with the same writes spares the rule from being applied to half of its own result.
+    pub(super) fn finish_chain<T: LockTable + ?Sized>(
+        &self,
+        table: &mut T,
+        writes: &[Handle],
+        results: &[StatementResult],
+    ) -> Result<bool> {
+        let written = writes
+            .iter()
+            .map_while(|Handle(position)| results.get(*position))
+            .take_while(|result| result.affected > 0)
+            .count();
+
+        // The first write depends on nothing but its own row.
+        if written == 0 {
+            return Ok(writes.is_empty());
+        }
+        self.store_separately(table, written)
+    }
+
+    fn store_separately<T: LockTable + ?Sized>(
+        &self,
+        table: &mut T,
+        written: usize,
+    ) -> Result<bool> {
+        for write in &self.writes[written..] {
             if table.execute(&write.statement)? == 0 {
                 return Ok(false);
             }
@@ -128,7 +161,7 @@ impl StateChange {
         if let Some([begin, _]) = T::BEGIN_AND_COMMIT {
             packet.push(begin);
         }
-        let (last_write, _) = self.push_chain::<T>(&mut packet);
+        let (writes, _) = self.push_chain::<T>(&mut packet);
         if let Some([_, commit]) = T::BEGIN_AND_COMMIT {
             packet.push(commit);
         }
@@ -144,8 +177,7 @@ impl StateChange {
             }
         };
 
-        let last_result = last_write.and_then(|Handle(position)| results.get(position));
-        Ok(last_result.is_some_and(|result| result.affected > 0))
+        self.finish_chain(table, &writes, &results)
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::dialect::Assignment;
 use super::optional_columns::needs_extra_columns;
-use super::packet::{Handle, Packet, SqlClient, StatementResult};
+use super::packet::{Exchange, Handle, Packet, SqlClient, StatementResult};
 use super::server::{KeyRows, LockTable, age_to_trim, read_row, read_rows_as};
 use super::state::SqlState;
 use super::state_change::{StateChange, change_state};
@@ -35,22 +35,34 @@ pub(crate) struct LastRecords<'a> {
 
 impl LastRecords<'_> {
     /// Adds the records to a transaction, and then the statement that ends the lease. `freeing` is
-    /// the store's statement for a row that need not stay.
+    /// the store's statement for a row that need not stay. Returns the records' writes, and that end.
     pub(crate) fn push<T: LockTable>(
         &self,
         packet: &mut Packet,
         grant: &Grant,
         end: End,
         freeing: String,
-    ) -> Handle {
-        let (_, is_written) = self.change.push_chain::<T>(packet);
+    ) -> (Vec<Handle>, Handle) {
+        let (writes, is_written) = self.change.push_chain::<T>(packet);
         let ending = match end {
             End::Finished { succeeded } if self.keeps_row => {
                 T::SQL.end_lease_keeping_row_sql(grant, succeeded)
             }
             End::Finished { .. } | End::Dropped => freeing,
         };
-        packet.push(format!("{ending} AND {is_written}"))
+        (writes, packet.push(format!("{ending} AND {is_written}")))
+    }
+
+    /// Writes the records that the transaction has left out, unless another host has changed them.
+    pub(crate) fn finish<T: LockTable>(
+        &self,
+        table: &mut T,
+        writes: &[Handle],
+        exchange: &Exchange,
+    ) -> Result<()> {
+        self.change
+            .finish_chain(table, writes, &exchange.results)
+            .map(drop)
     }
 }
 

@@ -24,6 +24,7 @@ struct PreparedRelease {
     /// if the records have been written.
     has_records: bool,
     insertions: Vec<Handle>,
+    record_writes: Vec<Handle>,
     ending: Handle,
     commit: Option<Handle>,
     entries_to_trim: Vec<Handle>,
@@ -64,7 +65,10 @@ impl MysqlStore {
 
         let mut released = exchange.answer(release.ending)?.affected > 0;
         self.client.set_queue_lock(false);
-        if !released && release.has_records {
+        if !released && let Some(last) = last {
+            self.client.with_group_need(GroupNeed::Online, |client| {
+                last.finish(client, &release.record_writes, &exchange)
+            })?;
             return Ok(Released::NotHeld);
         }
         if !released && let End::Finished { succeeded } = end {
@@ -149,9 +153,9 @@ impl MysqlStore {
             .map(|entry| packet.push(entry))
             .collect();
         let deletion = SQL.delete_locks_sql(&SQL.is_freed_by_sql(grant, end));
-        let ending = match last {
+        let (record_writes, ending) = match last {
             Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, deletion),
-            None => packet.push(deletion),
+            None => (Vec::new(), packet.push(deletion)),
         };
         let commit = is_transaction.then(|| packet.push(COMMIT));
 
@@ -174,6 +178,7 @@ impl MysqlStore {
             packet,
             has_records,
             insertions,
+            record_writes,
             ending,
             commit,
             entries_to_trim,
