@@ -121,6 +121,13 @@ fn check_restarts(settle: Duration, info: &str) -> Finding {
         return Finding::warning("restarts", "settle=0s", why, remedy);
     }
 
+    if info_value(info, "run_id").is_none() {
+        let seen = "dblock cannot see a restart, because INFO has no run_id";
+        let why = "if the server loses its last writes, two runs may hold the same lock";
+        let remedy = "use another store for jobs that must never overlap";
+        return Finding::warning("restarts", seen, why, remedy);
+    }
+
     let pause = humantime::format_duration(settle);
     let seen = format!("no new lease is granted for {pause} after a restart or failover");
     Finding::fine("restarts", seen).warn_if(

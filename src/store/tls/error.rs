@@ -89,8 +89,9 @@ fn explain_alert(alert: Alert) -> TlsFault {
         Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary_fault(
             "the server refused the handshake; possible causes are that it requires a client \
              certificate (set ssl-cert and ssl-key), that it does not support ECDHE with AES-GCM \
-             (enable those ciphers on the server), or that it uses a P-521 key (replace the \
-             server's key)",
+             (enable those ciphers on the server), that it accepts none of the key exchange groups \
+             P-256, X25519 and P-384 (enable one on the server), or that it uses a P-521 key \
+             (replace the server's key)",
         ),
         other => temporary_fault(&format!(
             "the server aborted the connection with TLS alert {}; see the server's log",

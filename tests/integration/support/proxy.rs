@@ -35,6 +35,8 @@ struct State {
     login_delay: Duration,
     /// A text in the requests, and what the server gets in its place.
     replacement: Option<(&'static str, &'static str)>,
+    /// The same for the answers.
+    answer_replacement: Option<(&'static str, &'static str)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +65,7 @@ impl Proxy {
                 answer_delay: Duration::ZERO,
                 login_delay: Duration::ZERO,
                 replacement: None,
+                answer_replacement: None,
             }),
             changed: Condvar::new(),
             connections: AtomicUsize::new(0),
@@ -121,6 +124,11 @@ impl Proxy {
     /// Replaces a text in the requests of later connections with another of the same length.
     pub(crate) fn replace_in_requests(&self, text: &'static str, other: &'static str) {
         self.shared.lock().replacement = Some((text, other));
+    }
+
+    /// Like [`Self::replace_in_requests`], for the answers.
+    pub(crate) fn replace_in_answers(&self, text: &'static str, other: &'static str) {
+        self.shared.lock().answer_replacement = Some((text, other));
     }
 
     /// Lets bytes pass again, starting with those that were held.
@@ -191,7 +199,7 @@ impl Shared {
             state.open.push(stream.try_clone()?);
         }
         let (answer_delay, mut login_delay) = (state.answer_delay, state.login_delay);
-        let replacement = state.replacement;
+        let (replacement, answer_replacement) = (state.replacement, state.answer_replacement);
         drop(state);
         let server_may_speak = Arc::new(AtomicBool::new(true));
         let (from, to) = (client.try_clone()?, server.try_clone()?);
@@ -207,6 +215,9 @@ impl Shared {
         let shared = Arc::clone(self);
         spawn(move || {
             shared.pump(server, client, |bytes| {
+                if let Some((text, other)) = answer_replacement {
+                    replace(bytes, text.as_bytes(), other.as_bytes());
+                }
                 shared.answer_bytes.fetch_add(bytes.len(), Ordering::SeqCst);
                 if server_may_speak.swap(false, Ordering::SeqCst) {
                     shared.round_trips.fetch_add(1, Ordering::SeqCst);

@@ -6,13 +6,13 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::certificates::Certificate;
+use crate::support::certificates::{Authority, Certificate};
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::outcome::status;
 use crate::support::postgres::{self, Postgres};
 use crate::support::server::Server;
-use crate::support::{PASSWORD, cleanup, turns};
+use crate::support::{PASSWORD, cleanup, turns, wait};
 
 /// `cert NAME ISSUER EXTENSIONS [DATE]` writes NAME and NAME.key. A certificate is valid for 30
 /// days, and of version 1 without extensions (before OpenSSL 3.2).
@@ -328,5 +328,41 @@ fn slow_dblock_refuses_what_the_mariadb_client_refuses() {
             "" => own.code(0),
             words => own.code(78).says(&[words]),
         };
+    }
+}
+
+#[test]
+fn a_key_exchange_that_postgres_refuses_is_named_and_each_listed_group_works() {
+    let authority = Authority::new("ca");
+    let server = Postgres::start();
+    server.set_certificate(&authority.issue("db", &["127.0.0.1"]));
+    let database = postgres::Database::new(&server);
+    let url = format!("{}?sslmode=require", database.url());
+    let status = || {
+        turns::dblock(&url)
+            .args(["status", "--connect-timeout", "1s"])
+            .run()
+    };
+
+    // Before version 18, PostgreSQL takes only curves, and so not X25519.
+    for curve in ["prime256v1", "secp384r1"] {
+        server.set("ssl_ecdh_curve", "secp521r1");
+        let refused = wait::until("the new curve to take effect", || {
+            let output = status();
+            if output.exit_status().success() {
+                Err(String::new())
+            } else {
+                Ok(output)
+            }
+        });
+        refused
+            .code(78)
+            .says(&["key exchange groups P-256, X25519 and P-384"]);
+
+        server.set("ssl_ecdh_curve", curve);
+        wait::until("a login with a listed group", || {
+            let output = status();
+            wait::check(output.exit_status().success(), format!("{output:?}"))
+        });
     }
 }

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
+use crate::commands::doctor::findings;
 use crate::support::certificates::Authority;
 use crate::support::outcome::status;
 use crate::support::ports::free_port;
@@ -527,6 +528,23 @@ fn retire_says_if_a_server_of_a_quorum_is_missing() {
     retire().quiet();
     servers[0].kill();
     retire().one_line(&["1 of 3 servers", "retire it again"]);
+}
+
+/// Upstash seems to be such a server.
+#[test]
+fn doctor_promises_no_pause_if_the_server_has_no_run_id() {
+    let server = Redis::start(&[]);
+    let (hiding, plain) = (Proxy::start(server.port()), Proxy::start(server.port()));
+    hiding.replace_in_answers("run_id", "run_no");
+
+    for (proxy, expected) in [(plain, "ok"), (hiding, "warning")] {
+        let url = format!("redis://127.0.0.1:{}?{SETTLE}", proxy.port());
+        run(&url, &["--wait"]).job("true").run().code(0).quiet();
+
+        let findings = findings(dblock(&url).args(["doctor", "--json", "--ttl", "4s"]), 0);
+        let restarts = findings.iter().find(|(check, ..)| check == "restarts");
+        assert_eq!(restarts.expect("a finding").1, expected, "{findings:?}");
+    }
 }
 
 /// Redis Cloud is such a server. Any Redis refuses ROLE in a script, so that stands in for INFO.
