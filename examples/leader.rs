@@ -15,7 +15,9 @@ use std::error::Error;
 use std::thread;
 use std::time::Duration;
 
-use dblock::client::{Attempt, Client, Ended, Lease};
+use dblock::client::{self, Attempt, Client, Ended, Lease};
+
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 fn main() -> Result<(), Box<dyn Error>> {
     let locks = match std::env::args().nth(1) {
@@ -27,16 +29,22 @@ fn main() -> Result<(), Box<dyn Error>> {
         .ttl(Duration::from_secs(10))
         .wait_for(Duration::from_secs(3600));
     loop {
-        match lock.acquire()? {
-            Attempt::Held(lease) => lead(lease)?,
-            Attempt::Busy(_) | Attempt::Cancelled => println!("still waiting"),
+        match lock.acquire() {
+            Ok(Attempt::Held(lease)) => lead(lease),
+            Ok(Attempt::Busy(_) | Attempt::Cancelled) => println!("still waiting"),
+            // The store may be down, so keep trying.
+            Err(error @ (client::Error::Store(_) | client::Error::Unproven(_))) => {
+                println!("cannot get the lock: {error}");
+                thread::sleep(RETRY_PAUSE);
+            }
+            Err(error) => return Err(error.into()),
         }
     }
 }
 
 /// Works in steps that are much shorter than the grace period, until
 /// the work is done or the lease is lost.
-fn lead(lease: Lease) -> Result<(), Box<dyn Error>> {
+fn lead(lease: Lease) {
     println!("leading with token {}", lease.token());
     for step in 1..=100 {
         if !lease.is_held() {
@@ -45,10 +53,11 @@ fn lead(lease: Lease) -> Result<(), Box<dyn Error>> {
         println!("step {step}");
         thread::sleep(Duration::from_millis(500));
     }
+
     // Release only after the work has stopped.
-    match lease.release()? {
-        Ended::Released => println!("done"),
-        Ended::Lost(loss) => println!("stopped: {loss}"),
+    match lease.release() {
+        Ok(Ended::Released) => println!("done"),
+        Ok(Ended::Lost(loss)) => println!("stopped: {loss}"),
+        Err(error) => println!("done, but {error}"),
     }
-    Ok(())
 }

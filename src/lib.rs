@@ -2,22 +2,45 @@
 //! starts the job, renews the lease, stops the job if the lease is lost, and
 //! frees the lock when the last process of the job is gone.
 //!
-//! Rust programs that want a lock without a job around it use [`client`]:
+//! Rust programs that want a lock without a job around it use [`client`]. Add this to `Cargo.toml`,
+//! with the feature of your store: `mysql`, `postgres`, `redis`, `etcd`, `zookeeper` or `sqlite`.
 //!
+//! ```toml
+//! [target.'cfg(target_os = "linux")'.dependencies]
+//! dblock = { git = "https://github.com/OWNER/dblock", default-features = false, features = ["postgres"] }
 //! ```
-//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let folder = tempfile::tempdir()?;
-//! # let url = format!("sqlite:{}", folder.path().join("locks.db").display());
-//! let locks = dblock::client::Client::open(&url)?;
-//! if let Some(lease) = locks.lock("nightly-report")?.acquire()?.held() {
+//!
+//! dblock runs only on Linux. Its default features include `sqlite`, which conflicts with sqlx 0.8 over
+//! `libsqlite3-sys`.
+//!
+//! ```no_run
+//! use dblock::client::{Client, Ended};
+//!
+//! fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let locks = Client::configured()?; // from DBLOCK_URL or the configuration file
+//!     let Some(lease) = locks.lock("nightly-report")?.acquire()?.held() else {
+//!         return Ok(()); // someone else has the lock
+//!     };
+//!
 //!     lease.check()?; // before each step: fails if the lease is lost
-//!     lease.release()?;
+//!     println!("working with token {}", lease.token());
+//!
+//!     if let Ended::Lost(loss) = lease.release()? {
+//!         eprintln!("the lease was lost during the work: {loss}");
+//!     }
+//!     Ok(())
 //! }
-//! # Ok(())
-//! # }
 //! ```
 //!
-//! [`lock`] and [`store`] have the types that [`client`] uses. dblock runs only on Linux.
+//! All calls block. `examples/leader.rs` elects a leader, and `examples/tokio-leader` does so under tokio.
+//!
+//! dblock uses rustls with its `ring` feature. If your application also uses rustls with aws-lc, rustls
+//! can no longer choose between the two, and panics when you build a configuration. Call
+//! `rustls::crypto::aws_lc_rs::default_provider().install_default()` at the start of `main`.
+//!
+//! [`lock`] and [`store`] have the types that [`client`] uses.
+
+#![doc(test(attr(deny(unused))))]
 
 #[cfg(not(target_os = "linux"))]
 compile_error!(

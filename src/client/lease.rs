@@ -51,7 +51,8 @@ pub enum Ended {
 /// A lock that is held, and renewed in the background.
 ///
 /// Dropping it releases the lock, blocking for up to 1 s and then retrying in the background.
-/// Any drop, including a panic's, is a failure for [`Lock::once_per`](super::Lock::once_per).
+/// Any drop, including a panic's, records a failed run, for `dblock history` and for
+/// [`Lock::once_per`](super::Lock::once_per). Only [`Lease::release`] records a success.
 #[derive(Debug)]
 #[must_use = "dropping it frees the lock"]
 pub struct Lease(Watch);
@@ -60,7 +61,7 @@ pub struct Lease(Watch);
 ///
 /// ```
 /// use std::time::Duration;
-/// use dblock::client::{Client, Standing};
+/// use dblock::client::{Client, Ended, Standing};
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let folder = tempfile::tempdir()?;
 /// # let url = format!("sqlite:{}", folder.path().join("locks.db").display());
@@ -72,7 +73,7 @@ pub struct Lease(Watch);
 ///     _ => {} // released normally
 /// });
 /// // Do the work here.
-/// lease.release()?;
+/// assert_eq!(lease.release()?, Ended::Released);
 /// watcher.join().expect("it does not panic");
 /// # Ok(())
 /// # }
@@ -150,7 +151,8 @@ impl Lease {
 
     /// Releases the lock. Waits for the store for up to two call timeouts (each 30 % of the
     /// TTL, at most 10 s), or for 1 s if the lease is lost. If the store refuses the login, it keeps
-    /// trying for the rest of the lease, but at most for a minute.
+    /// trying for the rest of the lease, but at most for a minute. So in async code, call it off the
+    /// runtime's threads, as `examples/tokio-leader` does.
     ///
     /// # Errors
     ///

@@ -1,14 +1,14 @@
 //! Distributed locks for Rust programs, in MySQL or MariaDB, PostgreSQL, SQLite, Redis, etcd or
 //! ZooKeeper. [`Client::open`] lists the URLs.
 //!
-//! All calls block. The library installs no signal handlers, starts no processes and prints
-//! nothing. Each [`Lease`] runs two threads, with all signals blocked.
+//! All calls block. The library installs no signal handlers, prints nothing, and starts no
+//! process except a configured `password-command`. Each [`Lease`] runs two threads, with all signals blocked.
 //!
 //! # A lease that is renewed in the background
 //!
 //! ```
 //! use std::time::Duration;
-//! use dblock::client::{Attempt, Client};
+//! use dblock::client::{Attempt, Client, Ended};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let folder = tempfile::tempdir()?;
@@ -33,7 +33,7 @@
 //!
 //! // Each grant has a larger token than all before it.
 //! let first = lease.token();
-//! lease.release()?;
+//! assert_eq!(lease.release()?, Ended::Released);
 //! let lease = second.lock("nightly-report")?.acquire()?.held().expect("it is free");
 //! assert!(lease.token() > first);
 //! # Ok(())
@@ -174,7 +174,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client for the store at `url`, without connecting.
+    /// Creates a client for the store at `url`, without connecting. It reads no variables and no
+    /// configuration or password files; only [`Client::configured`] does.
     ///
     /// | store | URL |
     /// |---|---|
@@ -206,7 +207,11 @@ impl Client {
     }
 
     /// Creates a client for the `dblock` command's default store. Reads the URL and the
-    /// password from the environment (`DBLOCK_URL`) or the configuration file.
+    /// password as the command does: from variables such as `DBLOCK_URL` and `DBLOCK_PASSWORD`, the
+    /// configuration file, and the files of the database's own clients.
+    ///
+    /// If a `password-command` is set, the client runs it before each login. The file's `[run]` and
+    /// `[[key]]` sections are ignored, so set the TTL and other options on each [`Lock`].
     ///
     /// # Errors
     ///
@@ -393,8 +398,12 @@ impl Lock {
         self
     }
 
-    /// Treats the key as busy if a lease with this option was granted less than `length` ago
+    /// Treats the key as busy if a lease with this option was granted less than `interval` ago
     /// and succeeded, that is, was released rather than dropped.
+    ///
+    /// Use it for a periodic task, and have each instance try more often than `interval`, such as
+    /// every minute for an hourly task. A tick of exactly `interval` may come a moment too early, and
+    /// then skips a whole period.
     pub fn once_per(mut self, interval: Duration) -> Self {
         self.terms.once_per = Some(interval);
         self

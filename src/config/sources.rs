@@ -17,7 +17,7 @@ use super::sourced::{ConfigError, Sourced, invalid_value, not_utf8};
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
 use crate::masking::without_passwords;
-use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand};
+use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand, RefusalAdvice};
 use crate::system::files::{expand_home, is_stream, read_string};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -237,7 +237,9 @@ impl Sources {
             None if address.login() != Login::None => self.login_source_if_rereadable(&merged),
             None => None,
         };
-        address.fields.misplaced_setting = file.misplaced_login_setting();
+        if let Some(message) = file.misplaced_login_setting() {
+            address.fields.refusal_advice = RefusalAdvice::MisplacedSetting(message);
+        }
 
         let mut warnings = merged.warnings.clone();
         let mut advice = merged.advice.clone();

@@ -2,8 +2,6 @@
 //!
 //! The holder records it together with the release. If the holder never released the
 //! lease, the next one or a cleanup records it.
-//!
-//! This module must not depend on the command line, SQL or any store.
 
 use std::time::Duration;
 

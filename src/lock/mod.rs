@@ -1,7 +1,7 @@
 //! The types of a lock: key, owner, token, TTL, request and holder. They are valid by
-//! construction, so that no other module checks strings again.
-//!
-//! This module must not depend on the command line, SQL or any store.
+//! construction.
+
+// This module must not depend on the command line, SQL or any store.
 
 mod answer;
 mod demand;

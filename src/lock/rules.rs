@@ -1,8 +1,10 @@
 //! The locking rules: pure functions from a key's rows, a request and the store's time to a
 //! response and the updated rows.
 //!
-//! All stores follow the same rules, and most call these functions. MySQL decides inside the
-//! server, and a property test compares its SQL with them.
+//! All stores follow the same rules.
+
+// Most stores call these functions. MySQL decides inside the server, and a property test compares
+// its SQL with them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -41,9 +41,19 @@ pub struct Fields {
     /// the sources are merged.
     pub(crate) other_login: Option<Box<Fields>>,
     pub(crate) login_source: Option<LoginSource>,
-    /// A message about a line of the configuration file that was meant for the login, but has no
-    /// effect where it stands. It explains a refusal.
-    pub(crate) misplaced_setting: Option<String>,
+    pub(crate) refusal_advice: RefusalAdvice,
+}
+
+/// What to advise if the server refuses the login.
+#[derive(Clone, Default)]
+pub(crate) enum RefusalAdvice {
+    /// The store's own advice, which is about dblock's settings.
+    #[default]
+    Settings,
+    /// A message about a line of the configuration file that has no effect where it stands.
+    MisplacedSetting(String),
+    /// A program has given the URL and the password, and no settings are read.
+    Library,
 }
 
 /// Shows the names of the public fields, but no values, because some are secrets.

@@ -1,31 +1,33 @@
-//! The boundary to the databases that hold the locks.
+//! The stores that hold the locks, and the results of calls to them.
 //!
-//! Everything above this module is the same for every store, and every difference
-//! between stores stays below it. A new store is one module here, one row in
-//! `backends.rs`, one Cargo feature and one line in the contract suite.
-//!
-//! | file | contents |
-//! |---|---|
-//! | `contract.rs` | [`Store`]: what every store does, and what it may offer |
-//! | `parts.rs` | the private traits that the built-in stores implement, and `Store` derived from them |
-//! | `answers.rs`, `error.rs` | the results of calls |
-//! | `phrases.rs` | the words by which dblock recognises its own errors |
-//! | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
-//! | `backends.rs` | the table of stores |
-//! | `keywords.rs` | libpq's connection strings |
-//! | `field.rs`, `fields.rs` | the names of the connection settings; their values and sources |
-//! | `secret.rs`, `passwords.rs` | a password; the passwords for several hosts |
-//! | `address.rs`, `url_error.rs` | from a URL and other sources to an endpoint |
-//! | `queue/` | whose turn it is among the waiters of a key |
-//! | `sql/` | what the stores with tables share |
-//! | `kv/` | locks on servers that have no tables |
-//! | `net/` | connections to servers |
-//! | `tls/` | TLS settings, and the verification of a server's certificate |
-//! | `quotation.rs` | a server's text in a message |
-//! | `amend.rs` | applying a rule to the records of a key |
-//! | `retry.rs` | calls with retries |
-//! | `history.rs` | pages of the history, and a key's recent entries |
-//! | `finding.rs` | the findings of `dblock doctor` |
+//! Most programs need only [`client`](crate::client). [`Client::store`](crate::client::Client::store)
+//! returns a [`Store`], with which you can list holders, block a key or create the tables.
+
+// Everything above this module is the same for every store, and every difference
+// between stores stays below it. CONTRIBUTING.md says how to add one.
+//
+// | file | contents |
+// |---|---|
+// | `contract.rs` | [`Store`]: what every store does, and what it may offer |
+// | `parts.rs` | the private traits that the built-in stores implement, and `Store` derived from them |
+// | `answers.rs`, `error.rs` | the results of calls |
+// | `phrases.rs` | the words by which dblock recognises its own errors |
+// | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
+// | `backends.rs` | the table of stores |
+// | `keywords.rs` | libpq's connection strings |
+// | `field.rs`, `fields.rs` | the names of the connection settings; their values and sources |
+// | `secret.rs`, `passwords.rs` | a password; the passwords for several hosts |
+// | `address.rs`, `url_error.rs` | from a URL and other sources to an endpoint |
+// | `queue/` | whose turn it is among the waiters of a key |
+// | `sql/` | what the stores with tables share |
+// | `kv/` | locks on servers that have no tables |
+// | `net/` | connections to servers |
+// | `tls/` | TLS settings, and the verification of a server's certificate |
+// | `quotation.rs` | a server's text in a message |
+// | `amend.rs` | applying a rule to the records of a key |
+// | `retry.rs` | calls with retries |
+// | `history.rs` | pages of the history, and a key's recent entries |
+// | `finding.rs` | the findings of `dblock doctor` |
 
 #![cfg_attr(
     not(feature = "default"),
@@ -114,8 +116,8 @@ pub use url_error::UrlError;
 pub(crate) use field::{AnyField, Extra};
 pub(crate) use {
     amend::amend, answers::LockingSession, declarations::Declarations, endpoint::ReplicaReads,
-    fields::LoginSource, finding::GROWTH_CHECK, finding::JOBS_CHECK, finding::ORIGIN_CHECK,
-    finding::REPLICA_CHECK, finding::TRIMMING_CHECK, history::RunContext,
+    fields::LoginSource, fields::RefusalAdvice, finding::GROWTH_CHECK, finding::JOBS_CHECK,
+    finding::ORIGIN_CHECK, finding::REPLICA_CHECK, finding::TRIMMING_CHECK, history::RunContext,
     password_command::PasswordCommand, passwords::Passwords,
 };
 use {answers::SWEEP_BATCH_SIZE, error::Result, fields::UrlFields, history::Retention};

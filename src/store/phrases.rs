@@ -47,6 +47,14 @@ pub(super) fn without_advice_to_set_password(text: &str) -> &str {
         .unwrap_or(text)
 }
 
+/// Replaces advice about the command's settings, which `Client::open` does not read.
+pub(super) fn with_advice_for_library(text: &str) -> String {
+    match text.split_once(SET_PASSWORD) {
+        Some((problem, _)) => format!("{problem}pass the password to Client::open_with_password"),
+        None => text.replace("'dblock config show'", "the URL and the password"),
+    }
+}
+
 /// How the advice begins if a password file is root's.
 pub(crate) const IF_JOBS_RUN_AS_ANOTHER_USER: &str = "if the jobs run as another user";
 

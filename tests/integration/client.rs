@@ -11,6 +11,7 @@ use dblock::store::{Endpoint, Released, Renewed, StoreError};
 
 use crate::support::faulty::{Fault, Faulty};
 use crate::support::proxy::Proxy;
+use crate::support::redis::Redis;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, assert_in_time, assert_promise, on_one_store, on_sql_stores, wait};
 
@@ -603,4 +604,34 @@ fn shared_locks_keep_a_writer_out(store: &TestStore) {
     let writer = lock.acquire().expect("an answer").held();
     assert_promise!(writer.is_some() && read().is_none(), "a reader got in");
     assert!(matches!(shared.slots(2).acquire(), Err(Error::Slots)));
+}
+
+#[test]
+fn a_client_from_a_url_is_not_advised_to_use_the_settings_of_the_command_on_mariadb_postgres_or_redis()
+ {
+    let advice = |url: &str| {
+        let error = match Client::open(url) {
+            Ok(client) => client
+                .lock("k")
+                .expect("a key")
+                .acquire()
+                .expect_err("no login"),
+            Err(error) => error,
+        };
+        error.to_string()
+    };
+    let (mysql, postgres) = (TestStore::on_one_server(), TestStore::postgres());
+    let redis = Redis::start(&[]);
+
+    for url in [
+        mysql.url(),
+        postgres.url(),
+        redis.url(0),
+        "mysql://u:a/b@h/d".to_owned(),
+    ] {
+        let text = advice(&url);
+        assert!(text.ends_with("Client::open_with_password"), "{text}");
+    }
+    let text = advice(&redis.url(0).replace("//", "//:wrong@"));
+    assert!(text.ends_with("check the URL and the password"), "{text}");
 }

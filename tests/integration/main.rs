@@ -30,6 +30,7 @@ mod advice;
 mod client;
 mod compat;
 mod crontab_keys;
+mod examples;
 mod exit_codes;
 mod generated;
 mod harness;

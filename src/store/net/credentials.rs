@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::server_address::Peer;
-use crate::store::phrases::without_advice_to_set_password;
-use crate::store::{Field, Fields, LoginSource, Passwords, Secret, StoreError};
+use crate::store::phrases::{with_advice_for_library, without_advice_to_set_password};
+use crate::store::{Field, Fields, LoginSource, Passwords, RefusalAdvice, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
 /// The advice if the server refuses credentials that it accepted earlier, and the source still has
@@ -58,7 +58,7 @@ pub(super) struct Keyring {
     initial: Vec<Credentials>,
     read_at: Tick,
     source: Option<LoginSource>,
-    misplaced_setting: Option<String>,
+    refusal_advice: RefusalAdvice,
     accepted: Arc<Mutex<Option<Credentials>>>,
 }
 
@@ -75,7 +75,7 @@ impl Keyring {
             initial: Credentials::all_from_fields(fields),
             read_at: clock::now(),
             source: fields.login_source.clone(),
-            misplaced_setting: fields.misplaced_setting.clone(),
+            refusal_advice: fields.refusal_advice.clone(),
             accepted: Arc::default(),
         }
     }
@@ -92,11 +92,14 @@ impl Keyring {
         *accepted = Some(credentials.clone());
     }
 
-    /// Returns the text of a refused login, with the misplaced setting that may have caused it.
+    /// Returns the text of a refused login, with advice that fits the source of the credentials.
     pub(super) fn explain_refusal(&self, refusal: String) -> String {
-        match &self.misplaced_setting {
-            Some(setting) => format!("{}; {setting}", without_advice_to_set_password(&refusal)),
-            None => refusal,
+        match &self.refusal_advice {
+            RefusalAdvice::Settings => refusal,
+            RefusalAdvice::MisplacedSetting(message) => {
+                format!("{}; {message}", without_advice_to_set_password(&refusal))
+            }
+            RefusalAdvice::Library => with_advice_for_library(&refusal),
         }
     }
 
@@ -137,7 +140,8 @@ impl Keyring {
 
         let earlier = match accepted {
             Some(accepted) => {
-                if all.contains(&accepted) {
+                let has_settings = !matches!(self.refusal_advice, RefusalAdvice::Library);
+                if has_settings && all.contains(&accepted) {
                     remark = Some(UNCHANGED_ADVICE.to_owned());
                 }
                 vec![accepted]

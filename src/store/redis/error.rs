@@ -30,7 +30,7 @@ const MEANINGS: &[KnownRefusal] = &[
     ("without any password", Denied, "has no password, but dblock is configured with one: remove \
         the password from dblock's settings"),
     ("NOAUTH", Denied, phrases::ASKS_FOR_PASSWORD),
-    ("WRONGPASS", Denied, "rejected the user name or password: see 'dblock config show'"),
+    ("WRONGPASS", Denied, "rejected the user name or password: check 'dblock config show'"),
     ("NOPERM|ACL failure|user executing the script", Denied,
         concat!("does not allow this account to use a command or key that dblock needs: run the \
             ACL SETUSER command shown in ", guide!("stores"))),
@@ -73,7 +73,7 @@ pub(super) fn login_error(server: &impl Display, error: &ServerError) -> StoreEr
     let it = format!("cannot log in to {server}: it");
     known_refusal(&it, error).unwrap_or_else(|| {
         Denied(format!(
-            "{it} refused the login; check your settings with \
+            "{it} refused the login; check \
             'dblock config show'"
         ))
     })

@@ -28,7 +28,7 @@ use crate::support::dblock::Dblock;
 use crate::support::proxy::Proxy;
 use crate::support::server::{Server, mariadb_plugin_flag};
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, outcome, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, outcome, turns, wait};
 
 /// The certificate that the server presents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -724,3 +724,22 @@ const SHUT: Login = Login {
     account: "IDENTIFIED BY '{password}'",
     ..PLAIN_LOGIN
 };
+
+/// `tests/platforms/server mariadb/unstable` runs it.
+#[test]
+#[ignore = "needs MariaDB 11.6 or newer; run tests/matrix versions"]
+fn an_account_with_parsec_logs_in() {
+    let server = Server::start_with(&["--plugin-load-add=auth_parsec", "--skip-ssl"]);
+    let database = Database::new(&server);
+    let login = Login {
+        name: "parsec",
+        account: "IDENTIFIED VIA parsec USING PASSWORD('{password}')",
+        ..PLAIN_LOGIN
+    };
+    account(&server, &database, "with_parsec", &login);
+
+    let url = database.url().replace(database.user(), "with_parsec");
+    let run = || turns::run(&url, &[]).job("true");
+    run().run().code(0).quiet();
+    run().env("DBLOCK_PASSWORD", "wrong").run().code(78);
+}
