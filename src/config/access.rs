@@ -43,7 +43,14 @@ impl Readers {
     }
 
     /// Settings are usually private by accident, as under umask 027. That is no reason to run jobs as root.
-    fn advice_for_settings(&self) -> String {
+    fn advice_for_settings(&self, path: &Path) -> String {
+        if self.obstacle != path && self.owner == "root" {
+            return format!(
+                "{}; open that directory to the user who runs the jobs",
+                self.clause
+            );
+        }
+
         let for_password = if self.owner == "root" {
             "make it readable only by the user who runs the jobs".to_owned()
         } else {
@@ -73,7 +80,7 @@ pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
 pub(super) fn why_settings_are_unreadable(path: &Path, error: &io::Error) -> String {
     readers_of_file(path, error).map_or_else(
         || error.to_string(),
-        |readers| readers.advice_for_settings(),
+        |readers| readers.advice_for_settings(path),
     )
 }
 

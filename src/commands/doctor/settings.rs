@@ -60,7 +60,7 @@ fn check_overridden_password_file(sources: &Sources) -> Option<Finding> {
     Some(Finding::warning(
         SETTINGS,
         problem,
-        "you are logged in with another password, but cron's jobs may need this file",
+        "you use another password, but cron's jobs may need this file",
         "make sure that the user who runs the jobs can read the file",
     ))
 }

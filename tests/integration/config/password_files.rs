@@ -160,3 +160,23 @@ mod a_failed_login_names_a_misplaced_password_file {
         Store::Redis.with_host(case);
     }
 }
+
+#[test]
+fn the_advice_is_about_the_directory_if_that_hides_the_settings() {
+    if !geteuid().is_root() {
+        return skipped("only root can be somebody else");
+    }
+    let folder = tempfile::tempdir_in("/tmp").expect("a directory");
+    let call = |line: &str| Dblock::shell(line).cwd(folder.path());
+    let set_up = format!(
+        "chmod 755 . && install {PROGRAM} dblock && mkdir -m 700 etc && \
+         install -m 644 /dev/null etc/config.toml"
+    );
+    call(&set_up).run().code(0);
+    let show = "setpriv --reuid 65534 --regid 65534 --clear-groups \
+                ./dblock config show --no-defaults --config $PWD/etc/config.toml";
+
+    let refused = call(show).run().code(78);
+    refused.one_line(&["/etc; open that directory to the user who runs the jobs"]);
+    call(&format!("chmod o+x etc && {show}")).run().code(0);
+}
