@@ -20,8 +20,8 @@ pub(crate) const MIN_UPTIME: Duration = Duration::from_secs(60);
 /// stops a worker after about 30 s, and that has to page.
 pub(crate) const MIN_UPTIME_IF_CLEAN: Duration = Duration::from_secs(40);
 
-/// How long into a run an early stop holds back the confirmation. It is well short of the downtime
-/// that pages, so a healthy worker may take as long as it needs to finish its tasks.
+/// How long into a run an early stop holds back the confirmation. It is short of the downtime that
+/// pages, so a service that was up until then may take as long as it needs to finish its tasks.
 const LONGEST_HOLD_BACK: Duration = Duration::from_secs(3 * 60);
 
 /// With texts of this length, two runs fit into the row even if each character has to be escaped.
