@@ -91,6 +91,12 @@ fn seeds_that_once_broke_a_promise_keep_them_all() {
     }
     replay(scenario::with_a_queue, 20_824);
 
+    // The same, but that host started earlier, so its success expires in less than an interval.
+    replay(scenario::stormy_schedule, 1_459_184);
+
+    // A slow answer has the `done` row of the last due time, and another host's run fails meanwhile.
+    replay(scenario::with_a_queue, 1_445_283);
+
     // A proxy repeats a request, whose lease then keeps its own sender out.
     replay(scenario::stormy_schedule, 87_427);
 

@@ -8,7 +8,7 @@ use super::due::{Every, MANUAL_RUN_COVERS, ScheduledStart};
 use super::job::ScheduledJob;
 use super::progress::{is_key_taken, renewing_run};
 use super::start::Trigger;
-use crate::lock::{Holder, State};
+use crate::lock::{Holder, State, Token};
 use crate::records::journal::DueRecord;
 
 /// The reason for skipping a job that is due.
@@ -131,9 +131,7 @@ impl ScheduledJob {
         let next_in = match start.every {
             Every::Interval(interval) => match done_row {
                 Some(row) => row.remaining,
-                // An invocation that was suspended for a whole interval has outlasted the `done`
-                // row.
-                None if waited >= interval && self.has_recorded_success(start) => Duration::ZERO,
+                None if self.has_outlasted_done_row(start, interval, waited) => Duration::ZERO,
                 None => return None,
             },
             Every::Calendar(_) => {
@@ -169,24 +167,46 @@ impl ScheduledJob {
                 // The age derived from `remaining` survives a reboot, and `held` survives a change of the
                 // interval.
                 let age = interval.saturating_sub(row.remaining).max(row.held);
-                let age_at_start = age.saturating_sub(waited);
-
-                // A person who tries the job out must not cancel the scheduler's next run.
-                let was_trial =
-                    self.records.was_manual(row.grant.token) && !start.trigger.is_manual();
-                let counts_for = if was_trial {
-                    MANUAL_RUN_COVERS.min(interval / 2)
-                } else {
-                    interval / 2
-                };
-                age_at_start < counts_for
+                age.saturating_sub(waited) < self.time_covered_by(row.grant.token, start, interval)
             }
             // If the run has recorded its end, its due time is known, and the row's age is only a guess.
+            // The row may have been read before the records, so a later run may have ended since.
             Every::Calendar(_) => {
                 let earliest = start.earliest_run_that_counts().taken_as_store_time();
-                row.grant.token != self.records.last_ended_token()
+                row.grant.token > self.records.last_ended_token()
                     && row.grant_time() > Some(earliest)
             }
+        }
+    }
+
+    /// Returns whether a success covers an invocation of an interval job, although its `done` row has
+    /// expired. The row lasts for an interval from the start of its own invocation, and covers those of
+    /// the first half. So one that has been held up for the other half may come too late to see it.
+    fn has_outlasted_done_row(
+        &self,
+        start: &ScheduledStart,
+        interval: Duration,
+        waited: Duration,
+    ) -> bool {
+        if waited < interval / 2 || !self.has_recorded_success(start) {
+            return false;
+        }
+
+        // That was by the hosts' clocks, so let the store's confirm it.
+        let age =
+            self.time_since_done_or_created() + self.records.last_duration().unwrap_or_default();
+        let token = self.records.last_ended_token();
+        age.saturating_sub(waited) < self.time_covered_by(token, start, interval)
+    }
+
+    /// Returns how long after the beginning of a successful run an invocation is still covered by it.
+    fn time_covered_by(&self, run: Token, start: &ScheduledStart, interval: Duration) -> Duration {
+        // A person who tries the job out must not cancel the scheduler's next run.
+        let was_trial = self.records.was_manual(run) && !start.trigger.is_manual();
+        if was_trial {
+            MANUAL_RUN_COVERS.min(interval / 2)
+        } else {
+            interval / 2
         }
     }
 
@@ -246,7 +266,6 @@ impl ScheduledJob {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::Token;
     use crate::schedule::Stage;
     use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::decision::due::{HOUR, MINUTE};
@@ -290,6 +309,30 @@ mod tests {
 
         key.run(&interval(63), 0);
         assert!(matches!(skip_reason(&key), Some(SkipReason::Done { .. })));
+    }
+
+    #[test]
+    fn a_start_that_outlasts_the_done_row_is_covered_only_as_the_row_would_have_covered_it() {
+        for (trigger, started_at, is_covered) in [
+            (Trigger::Scheduler, 20, true),
+            (Trigger::Scheduler, 30, false),
+            (Trigger::Terminal, 4, true),
+            (Trigger::Terminal, 20, false),
+        ] {
+            let mut key = TestKey::default();
+            let mut success = interval(0);
+            success.trigger = trigger;
+            key.run(&success, 0);
+
+            let waited = (61 - started_at) * MINUTE;
+            let job = key.state(61).job;
+            let skip_reason = job.skip_reason(&interval(started_at), &[], waited);
+            assert_eq!(
+                skip_reason.is_some(),
+                is_covered,
+                "{trigger:?} {started_at}"
+            );
+        }
     }
 
     #[test]
