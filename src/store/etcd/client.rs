@@ -1,7 +1,6 @@
 //! A connection that reconnects and logs in by itself. All requests go through it.
 
 use std::cell::RefCell;
-use std::collections::HashSet;
 use std::io;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use super::error::{self, GatewayError};
 use super::http::{self, HttpResponse};
 use super::json::{Body, encode_base64};
 use super::moment::ServerClock;
+use super::token::TokenCache;
 use super::{keys, watch};
 use crate::store::net::{ConnectFailure, Dial, Dialer, Peer, Server, Stream, is_timeout};
 use crate::store::{Limits, Result, Secret, StoreError};
@@ -26,24 +26,9 @@ pub(super) struct Gateway {
     open: Option<HttpConnection>,
     /// A waiter's watch, which has a connection of its own and outlasts the waiter's looks.
     watch: Option<OpenWatch>,
-    login: RefCell<Option<Login>>,
-    /// The hosts that refused the password when they were last asked. They do not get the token: such
-    /// a host may belong to another cluster, which would ignore it until the time limit.
-    refusing_hosts: RefCell<HashSet<usize>>,
+    /// In a cell, because the dialer calls [`log_in`] through a shared reference.
+    tokens: RefCell<TokenCache>,
     clock: Option<ServerClock>,
-}
-
-/// The last login. Its token serves all connections, because a login costs the server a bcrypt hash
-/// and a write to its log.
-///
-/// A token names a position in that log, and etcd answers a request only once it has got that far.
-/// After a restore from a snapshot, it may never get there. But a member that hangs is just as silent,
-/// and its jobs have no time to log in all at once. So a token is dropped only if a member ignores it
-/// right after answering the same request without it.
-#[derive(Clone, Debug)]
-struct Login {
-    password: Secret,
-    token: Secret,
 }
 
 impl Gateway {
@@ -52,8 +37,7 @@ impl Gateway {
             dialer: Dialer::new(server, limits),
             open: None,
             watch: None,
-            login: RefCell::default(),
-            refusing_hosts: RefCell::default(),
+            tokens: RefCell::default(),
             clock: None,
         }
     }
@@ -79,7 +63,7 @@ impl Gateway {
         let is_new = kept.is_none();
         let mut open = self
             .dialer
-            .reuse_or_connect(kept, |dial| log_in(dial, &self.login, &self.refusing_hosts))?;
+            .reuse_or_connect(kept, |dial| log_in(dial, &self.tokens))?;
         let answer = open
             .ask(path, request)
             .map_err(|error| self.dialer.leave_broken_host(&error))?;
@@ -88,7 +72,7 @@ impl Gateway {
         match &answer {
             // Retry on a new connection, which logs in again.
             Err(refusal) if refusal.is_stale_login() && !is_new => {
-                self.login.take();
+                self.tokens.get_mut().note_rejected_token();
                 return self.try_ask(path, request);
             }
             Err(refusal) if refusal.is_specific_to_member() => self.dialer.move_to_next_host(),
@@ -114,9 +98,9 @@ impl Gateway {
         let mut watch = match self.watch.take() {
             Some(watch) if watch.keys == keys && watch.host == host => watch,
             _ => OpenWatch {
-                connection: self.dialer.reuse_or_connect(None, |dial| {
-                    log_in(dial, &self.login, &self.refusing_hosts)
-                })?,
+                connection: self
+                    .dialer
+                    .reuse_or_connect(None, |dial| log_in(dial, &self.tokens))?,
                 host: self.dialer.host_index(),
                 opened_at: clock::now(),
                 keys,
@@ -213,14 +197,35 @@ impl AsMut<Stream> for HttpConnection {
     }
 }
 
+/// The answer to a request. The body is `None` if it is not etcd's JSON.
+type Answer = io::Result<Result<Option<Body>, GatewayError>>;
+
 impl HttpConnection {
+    fn open(dial: &Dial<'_>) -> Result<Self, ConnectFailure> {
+        Ok(Self {
+            stream: dial.open()?,
+            origin: origin_url(&dial.peer),
+            headers: Vec::new(),
+            clock: None,
+            stays: true,
+        })
+    }
+
+    fn set_token(&mut self, token: Secret) {
+        self.headers.push(("authorization", token));
+    }
+
+    /// Sends a read that costs the server next to nothing.
+    fn probe(&mut self) -> Answer {
+        self.ask("kv/range", &json!({"key": encode_base64(keys::PREFIX)}))
+    }
+
     fn post(&mut self, path: &str, request: &Value) -> io::Result<HttpResponse> {
         let url = format!("{}/v3/{path}", self.origin);
         http::post(&mut self.stream, &url, &self.headers, &request.to_string())
     }
 
-    /// Sends a request. The body is `None` if it is not etcd's JSON.
-    fn ask(&mut self, path: &str, json: &Value) -> io::Result<Result<Option<Body>, GatewayError>> {
+    fn ask(&mut self, path: &str, json: &Value) -> Answer {
         let sent = clock::now();
         let response = self.post(path, json)?;
         let status = response.status;
@@ -241,93 +246,102 @@ impl HttpConnection {
 
 /// Logs in to a peer, and makes sure that it can answer: a member that has lost its
 /// cluster accepts connections, too.
-fn log_in(
-    dial: &Dial<'_>,
-    last: &RefCell<Option<Login>>,
-    refusing_hosts: &RefCell<HashSet<usize>>,
-) -> Result<HttpConnection, ConnectFailure> {
-    let mut open = HttpConnection {
-        stream: dial.open()?,
-        origin: origin_url(&dial.peer),
-        headers: Vec::new(),
-        clock: None,
-        stays: true,
-    };
+fn log_in(dial: &Dial<'_>, tokens: &RefCell<TokenCache>) -> Result<HttpConnection, ConnectFailure> {
+    let tokens = &mut *tokens.borrow_mut();
+    let login = dial.server.user_and_password();
 
-    let broken = |error| error::login_failure(dial.server, &error);
-    // The caller's request has not been sent yet, so report that it was not executed.
-    let refused = |refusal| match error::refusal_error(dial.server, &refusal) {
-        StoreError::Unavailable(text) => StoreError::Unreachable(text),
-        error => error,
-    };
-
-    let mut login = None;
-    let mut reuses_token = false;
-    if let Some((name, password)) = dial.server.user_and_password() {
-        last.borrow_mut()
-            .take_if(|last| last.password.reveal() != password);
-        if !refusing_hosts.borrow().contains(&dial.host) {
-            login = last.borrow().clone();
-        }
-        reuses_token = login.is_some();
-        if !reuses_token {
-            let request = json!({"name": name, "password": password});
-            let token = match open.ask("auth/authenticate", &request).map_err(broken)? {
-                Ok(body) => body.and_then(|body| body.token),
-                Err(refusal) if refusal.is_auth_disabled() => None,
-                Err(refusal) => {
-                    let error = refused(refusal);
-                    if matches!(error, StoreError::Denied(_)) {
-                        refusing_hosts.borrow_mut().insert(dial.host);
-                    }
-                    return Err(error.into());
-                }
-            };
-            refusing_hosts.borrow_mut().remove(&dial.host);
-            login = token.map(|token| Login {
-                password: Secret::new(password.to_owned()),
-                token: Secret::new(token),
-            });
-            last.replace(login.clone());
-        }
+    if let Some((_, password)) = login
+        && let Some(token) = tokens.token_for(dial.host, password)
+        && let Some(open) = connect_with_token(dial, token, tokens)?
+    {
+        return Ok(open);
     }
+
+    let mut open = HttpConnection::open(dial)?;
+    if let Some((name, password)) = login
+        && let Some(token) = authenticate(&mut open, dial, name, password, tokens)?
+    {
+        open.set_token(token);
+    }
+    let answer = open.probe();
+    finish_login(open, dial, answer)
+}
+
+/// Connects with the token of an earlier login. Returns `None` if the member rejects it.
+fn connect_with_token(
+    dial: &Dial<'_>,
+    token: Secret,
+    tokens: &mut TokenCache,
+) -> Result<Option<HttpConnection>, ConnectFailure> {
+    let mut open = HttpConnection::open(dial)?;
 
     // A member refuses a read without a token, but only once it has heard from its cluster.
-    let request = json!({"key": encode_base64(keys::PREFIX)});
     let began = clock::now();
-    if reuses_token {
-        open.ask("kv/range", &request).map_err(broken)?.ok();
-    }
+    open.probe()
+        .map_err(|error| error::login_failure(dial.server, &error))?
+        .ok();
 
-    if let Some(login) = login {
-        open.headers.push(("authorization", login.token));
-    }
+    open.set_token(token);
     let sent = clock::now();
-    let answer = open.ask("kv/range", &request);
+    let answer = open.probe();
 
-    // The member's own time limit may run out first. A member that is merely slow has taken about as
-    // long without the token.
     let is_unanswered = match &answer {
-        Ok(answer) => answer
-            .as_ref()
-            .is_err_and(GatewayError::is_specific_to_member),
+        Ok(Ok(_)) => false,
+        // The member's own time limit may run out first.
+        Ok(Err(refusal)) if refusal.is_specific_to_member() && !refusal.is_stale_login() => true,
+        // The token has expired, or this member has restarted and forgotten it.
+        Ok(Err(_)) => {
+            tokens.note_rejected_token();
+            return Ok(None);
+        }
         Err(error) => is_timeout(error),
     };
-    if reuses_token && is_unanswered && clock::now() - sent > 2 * (sent - began) {
-        last.take();
+    if is_unanswered {
+        tokens.note_silence(sent - began, clock::now() - sent);
     }
+    finish_login(open, dial, answer).map(Some)
+}
 
-    let probe = match answer.map_err(broken)? {
-        // The token has expired, or this member has restarted and forgotten it.
-        Err(refusal)
-            if reuses_token && (refusal.is_stale_login() || !refusal.is_specific_to_member()) =>
-        {
-            last.take();
-            return log_in(dial, last, refusing_hosts);
+/// Sends the password, and returns the token. A server without accounts gives none.
+fn authenticate(
+    open: &mut HttpConnection,
+    dial: &Dial<'_>,
+    name: &str,
+    password: &str,
+    tokens: &mut TokenCache,
+) -> Result<Option<Secret>, ConnectFailure> {
+    let answer = open
+        .ask(
+            "auth/authenticate",
+            &json!({"name": name, "password": password}),
+        )
+        .map_err(|error| error::login_failure(dial.server, &error))?;
+
+    let token = match answer {
+        Ok(body) => body.and_then(|body| body.token).map(Secret::new),
+        Err(refusal) if refusal.is_auth_disabled() => None,
+        Err(refusal) => {
+            let error = refusal_during_login(dial, &refusal);
+            if matches!(error, StoreError::Denied(_)) {
+                tokens.note_refused_password(dial.host);
+            }
+            return Err(error.into());
         }
-        answer => answer.map_err(refused)?,
     };
-    if probe.is_none_or(|body| body.header.is_none()) {
+    tokens.note_login(dial.host, password, token.clone());
+    Ok(token)
+}
+
+/// Returns the connection if the `answer` to its probe shows a working member of etcd.
+fn finish_login(
+    mut open: HttpConnection,
+    dial: &Dial<'_>,
+    answer: Answer,
+) -> Result<HttpConnection, ConnectFailure> {
+    let body = answer
+        .map_err(|error| error::login_failure(dial.server, &error))?
+        .map_err(|refusal| refusal_during_login(dial, &refusal))?;
+    if body.is_none_or(|body| body.header.is_none()) {
         return Err(StoreError::Unreachable(error::not_etcd_message(dial.server)).into());
     }
 
@@ -337,6 +351,14 @@ fn log_in(
     open.headers.push(header);
     open.stream.set_logged_in();
     Ok(open)
+}
+
+/// The caller's request has not been sent yet, so this reports that it was not executed.
+fn refusal_during_login(dial: &Dial<'_>, refusal: &GatewayError) -> StoreError {
+    match error::refusal_error(dial.server, refusal) {
+        StoreError::Unavailable(text) => StoreError::Unreachable(text),
+        error => error,
+    }
 }
 
 fn origin_url(peer: &Peer) -> String {

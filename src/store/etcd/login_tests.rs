@@ -1,4 +1,6 @@
 //! What becomes of a login when a member hangs, or the cluster is restored from a snapshot.
+//!
+//! No outcome here depends on the machine's speed. `token.rs` tests the rule with made-up times.
 
 use std::io::{self, BufRead, BufReader};
 use std::sync::Arc;
@@ -15,7 +17,7 @@ use crate::store::net::{Server, UrlSyntax};
 use crate::store::{Fields, Limits, Result};
 use crate::system::clock;
 
-/// A healthy call may take longer on a busy machine, so the tests repeat their calls.
+/// The limit for a call that gets no answer.
 const TIMEOUT: Duration = Duration::from_millis(200);
 
 /// An etcd that never answers a token from before its restore.
@@ -130,71 +132,34 @@ fn gateway_to(addresses: &str, timeout: Duration) -> Gateway {
     Gateway::new(server, Limits::for_command(timeout))
 }
 
-/// Lets a call succeed before and after a restore. Returns how many requests got no answer.
-fn requests_lost_to_a_restore(
+/// Lets a call succeed before a restore, and checks that it succeeds again after it, by a new login.
+fn assert_recovers_from_a_restore(
     etcd: Etcd,
     members: usize,
     call: impl Fn(&mut Gateway) -> Result<()>,
-) -> usize {
+) {
     let etcd = Arc::new(etcd);
     let members = etcd.start(members);
-    let mut gateway = gateway_to(&addresses(&members), TIMEOUT);
+    let mut gateway = gateway_to(&addresses(&members), LIMIT);
+    call(&mut gateway).expect("an answer");
 
+    etcd.is_restored.store(true, SeqCst);
+    gateway.dialer.limits = Limits::for_command(TIMEOUT);
     let deadline = clock::now() + LIMIT;
-    for is_restored in [false, true] {
-        etcd.is_restored.store(is_restored, SeqCst);
-        while let Err(error) = call(&mut gateway) {
-            assert!(clock::now() < deadline, "{error}");
-            if etcd.ignored_requests.load(SeqCst) >= 5 {
-                break;
-            }
-        }
+    while let Err(error) = call(&mut gateway) {
+        assert!(clock::now() < deadline, "{error}");
     }
 
     drop(gateway);
     finish(members);
-    etcd.ignored_requests.load(SeqCst)
-}
-
-/// Checks that a story ends with this count. A member that is slow to answer rightly changes what
-/// becomes of the token, and on a busy machine any member can be. So the story gets several tries.
-#[track_caller]
-fn assert_count(expected: usize, story: impl Fn() -> usize) {
-    let mut counts = Vec::new();
-    while counts.last() != Some(&expected) {
-        assert!(counts.len() < 10, "{counts:?} instead of {expected}");
-        counts.push(story());
-    }
-}
-
-/// Lets the first member hang during one read. Returns how many logins it takes to read again.
-fn logins_after_a_hang(members: usize) -> usize {
-    let etcd = Arc::new(Etcd {
-        keeps_connections: true,
-        ..Etcd::default()
-    });
-    let members = etcd.start(members);
-    let mut gateway = gateway_to(&addresses(&members), 3 * TIMEOUT);
-    let deadline = clock::now() + LIMIT;
-    let read_until_answered = |gateway: &mut Gateway| {
-        while let Err(error) = read(gateway, true) {
-            assert!(clock::now() < deadline, "{error}");
-        }
-    };
-    read_until_answered(&mut gateway);
-    let logins_before = etcd.logins.load(SeqCst);
-
-    etcd.is_first_hung.store(true, SeqCst);
-    read(&mut gateway, true).ok();
-    // Behind one name for all members, the same address would come first again.
-    gateway.dialer.set_first_host(0);
-    read(&mut gateway, true).ok();
-    etcd.is_first_hung.store(false, SeqCst);
-    read_until_answered(&mut gateway);
-
-    drop(gateway);
-    finish(members);
-    etcd.logins.load(SeqCst) - logins_before
+    // If it logged in at once, a short disconnection would cost the server a bcrypt hash for each
+    // running job, within the time for its renewal.
+    assert_ne!(
+        etcd.ignored_requests.load(SeqCst),
+        0,
+        "the old token was never tried"
+    );
+    assert!(etcd.logins.load(SeqCst) > 1);
 }
 
 fn finish(members: Vec<ScriptedServer>) {
@@ -209,45 +174,51 @@ fn read(gateway: &mut Gateway, is_holding: bool) -> Result<()> {
 }
 
 #[test]
-fn waiters_and_holders_lose_one_request_to_a_restore_or_two_behind_a_proxy() {
+fn waiters_and_holders_recover_from_a_restore_also_behind_a_proxy() {
     for members in [1, 3] {
-        for (keeps_connections, is_holding) in [(false, false), (true, false), (true, true)] {
-            assert_count(1 + usize::from(keeps_connections), || {
+        for keeps_connections in [false, true] {
+            for is_holding in [false, true] {
                 let etcd = Etcd {
                     keeps_connections,
                     ..Etcd::default()
                 };
-                requests_lost_to_a_restore(etcd, members, |gateway| read(gateway, is_holding))
-            });
+                assert_recovers_from_a_restore(etcd, members, |gateway| read(gateway, is_holding));
+            }
         }
     }
 }
 
 #[test]
 fn a_watch_drops_a_token_that_gets_no_answer() {
-    assert_count(1, || {
-        requests_lost_to_a_restore(Etcd::default(), 1, |gateway| {
-            gateway.dialer.begin_operation(false);
-            gateway.watch(json!({}), 0, LIMIT)
-        })
-    });
-}
-
-/// If it logged in at once, a short disconnection would cost the server a bcrypt hash for each
-/// running job, within the time for its renewal.
-#[test]
-fn a_holder_that_reconnects_tries_its_token_once() {
-    assert_count(1, || {
-        requests_lost_to_a_restore(Etcd::default(), 1, |gateway| read(gateway, true))
+    assert_recovers_from_a_restore(Etcd::default(), 1, |gateway| {
+        gateway.dialer.begin_operation(false);
+        gateway.watch(json!({}), 0, LIMIT)
     });
 }
 
 /// Behind a load balancer, even the only address may lead to another member next time.
 #[test]
 fn a_holder_keeps_its_token_when_a_member_hangs() {
-    for members in [1, 3] {
-        assert_count(0, || logins_after_a_hang(members));
-    }
+    let etcd = Arc::new(Etcd {
+        keeps_connections: true,
+        ..Etcd::default()
+    });
+    let members = etcd.start(1);
+    let mut gateway = gateway_to(&addresses(&members), LIMIT);
+    read(&mut gateway, true).expect("an answer");
+
+    etcd.is_first_hung.store(true, SeqCst);
+    gateway.dialer.limits = Limits::for_command(TIMEOUT);
+    read(&mut gateway, true).expect_err("no answer on the open connection");
+    read(&mut gateway, true).expect_err("no answer on a new one");
+
+    etcd.is_first_hung.store(false, SeqCst);
+    gateway.dialer.limits = Limits::for_command(LIMIT);
+    read(&mut gateway, true).expect("an answer");
+    assert_eq!(etcd.logins.load(SeqCst), 1);
+
+    drop(gateway);
+    finish(members);
 }
 
 #[test]

@@ -13,6 +13,7 @@
 //! | `endpoint.rs` | the server's address and settings |
 //! | `http.rs`, `json.rs` | requests and responses |
 //! | `client.rs` | the connection and the login |
+//! | `token.rs` | when a login's token is used again, and when it is dropped |
 //! | `moment.rs` | the server's clock |
 //! | `keys.rs` | cells as etcd's keys and values |
 //! | `txn.rs` | changes as etcd's transactions |
@@ -35,6 +36,7 @@ mod keys;
 mod login_tests;
 mod moment;
 mod server;
+mod token;
 mod txn;
 mod watch;
 

@@ -211,6 +211,17 @@ fn timing_an_account_with_few_rights_is_enough() {
     waiter.wait().code(0);
 }
 
+/// Returns how many logins a member has been asked for.
+fn logins_at(member: &Etcd) -> u32 {
+    let script = format!(
+        "curl -s --noproxy '*' http://127.0.0.1:{}/metrics | \
+         awk '/^grpc_server_started_total.*\"Authenticate\"/ {{ print $2 }}'",
+        member.port()
+    );
+    let output = Dblock::shell(&script).run().code(0);
+    output.text().trim().parse().expect("a number")
+}
+
 #[test]
 fn a_waiter_logs_in_once_until_its_token_is_refused() {
     let (server, files) = (Etcd::start(&[]), cleanup::directory());
@@ -228,14 +239,7 @@ fn a_waiter_logs_in_once_until_its_token_is_refused() {
         });
         proxy.cut();
     }
-    let metrics = format!(
-        "curl -s --noproxy '*' http://127.0.0.1:{}/metrics",
-        server.port()
-    );
-    let logins = Dblock::shell(&format!(
-        "{metrics} | awk '/^grpc_server_started_total.*\"Authenticate\"/ {{ print $2 }}'"
-    ));
-    logins.run().code(0).stdout("2\n");
+    assert_eq!(logins_at(&server), 2);
 
     // A new password voids the account's tokens, even if it is the same.
     administer(
@@ -276,12 +280,16 @@ fn timing_slow_forty_jobs_survive_a_member_that_hangs() {
         job.job();
     }
 
+    let logins = || logins_at(members[1]) + logins_at(members[2]);
+    let logins_before = logins();
+
     members[0].freeze();
     let stopped = wait::poll(Duration::from_secs(14), || {
         let stopped = jobs.iter().find(|job| !job.process().is_alive());
         stopped.map(Running::facts).ok_or_else(String::new)
     });
-    assert_in_time!(stopped.is_err(), "{stopped:?}");
+    assert!(stopped.is_err(), "{stopped:?}");
+    assert_eq!(logins(), logins_before);
 }
 
 /// Returns the flags of a server with TLS on a port of its own.
