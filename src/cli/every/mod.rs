@@ -63,7 +63,54 @@ fn parse_interval(text: &str) -> Result<Duration, String> {
 
 #[cfg(test)]
 mod tests {
+    use jiff::Timestamp;
+    use jiff::tz::TimeZone;
+
     use super::*;
+    use crate::system::moment::HostTime;
+
+    /// Returns the first due times of a schedule, as `due_times.txt` has them.
+    fn first_due_times(text: &str, count: usize) -> String {
+        let Ok(Every::Calendar(calendar)) = parse_every(text) else {
+            return "refused".to_owned();
+        };
+        let calendar = calendar.with_default_zone(&TimeZone::UTC);
+        let start: Timestamp = "2027-01-01T00:00Z".parse().expect("a time");
+
+        let mut time = HostTime::from_unix_millis(start.as_millisecond());
+        let mut times = Vec::new();
+        for _ in 0..count {
+            time = calendar.next_after(time);
+            // A start at a due time has to find it too.
+            assert_eq!(calendar.last_at_or_before(time), time, "{text}");
+
+            let due = Timestamp::from_millisecond(time.unix_millis()).expect("a time");
+            times.push(
+                due.strftime("%Y-%m-%d %H:%M")
+                    .to_string()
+                    .replace("2027-", ""),
+            );
+        }
+        times.join(", ")
+    }
+
+    /// An update of croner or jiff can change these.
+    #[test]
+    fn each_form_of_a_schedule_keeps_its_due_times() {
+        let samples = include_str!("due_times.txt")
+            .lines()
+            .filter(|line| !line.is_empty() && !line.starts_with('#'));
+
+        let mut changes = Vec::new();
+        for sample in samples {
+            let (text, expected) = sample.split_once("| ").expect(sample);
+            let found = first_due_times(text.trim(), expected.split(',').count());
+            if found != expected {
+                changes.push(format!("{sample}\n    is now {found}"));
+            }
+        }
+        assert!(changes.is_empty(), "{}", changes.join("\n"));
+    }
 
     #[test]
     fn form_of_another_scheduler_is_accepted_or_named() {
