@@ -27,7 +27,7 @@
 //! # Adding a rule
 //!
 //! - Whether a diagnosis counts now, or with which severity: `KeyCondition::evaluate`. `metrics` follows.
-//! - When an incident is notified, repeated or ended: one of the four `follow_` methods of `Incident`. How often it is
+//! - When an incident is notified, repeated or ended: one of the four `handle_` methods of `Incident`. How often it is
 //!   repeated: `Incident::remind_if_due`.
 //! - A notification outside incidents: a variant of [`Notification`], a stage in `update.rs` such as
 //!   `restarts.rs`, and its words in `views/alert/item.rs`. The stage has to record what was sent,

@@ -334,12 +334,12 @@ impl LeaseThread {
             waker,
         });
 
-        let tenure = HistoryFacts {
+        let history_facts = HistoryFacts {
             claimant: wanted.claimant,
             granted_at: granted.sent,
             waited: granted.sent - requested_at,
         };
-        let renewer = Renewer::new(granted.grant, wanted.ttl, Some(tenure))
+        let renewer = Renewer::new(granted.grant, wanted.ttl, Some(history_facts))
             .with_former_attempts(granted.former);
         Ok(Ok(Self {
             shared,

@@ -25,18 +25,18 @@ pub(crate) struct Renewer {
     grant: Grant,
     ttl: Ttl,
     /// `None` keeps the lease out of the history.
-    tenure: Option<HistoryFacts>,
+    history_facts: Option<HistoryFacts>,
     /// Earlier attempts of unknown outcome, which a server may yet carry out.
     former: Vec<Owner>,
     renewals: u64,
 }
 
 impl Renewer {
-    pub(crate) fn new(grant: Grant, ttl: Ttl, tenure: Option<HistoryFacts>) -> Self {
+    pub(crate) fn new(grant: Grant, ttl: Ttl, history_facts: Option<HistoryFacts>) -> Self {
         Self {
             grant,
             ttl,
-            tenure,
+            history_facts,
             former: Vec::new(),
             renewals: 0,
         }
@@ -90,14 +90,14 @@ impl Renewer {
     }
 
     fn history_entry(&self, lease: &mut HeldLease, now: Tick) -> Option<Box<Entry>> {
-        let tenure = self.tenure.as_ref()?;
+        let history_facts = self.history_facts.as_ref()?;
         let loss = lease.check_for_loss(now);
         let ending = loss.map_or(Ending::Released, ending_after);
-        let claimant = tenure.claimant.clone();
+        let claimant = history_facts.claimant.clone();
         Some(Box::new(Entry {
             reason: loss.map(|loss| fit_to_column(&loss.to_string())),
-            waited: Some(tenure.waited),
-            held: now - tenure.granted_at,
+            waited: Some(history_facts.waited),
+            held: now - history_facts.granted_at,
             renewals: self.renewals,
             ..Entry::new(self.grant.clone(), Kind::Run, claimant, ending)
         }))

@@ -76,7 +76,7 @@ enum WordRole {
 /// How far a command has been read.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Position {
-    spot: WordRole,
+    role: WordRole,
     /// Whether the words are those of an `-exec` of find(1).
     is_in_exec: bool,
 }
@@ -85,7 +85,7 @@ impl Position {
     /// Returns a position at which the role of the next words is unknown.
     pub(super) fn unclear() -> Self {
         Self {
-            spot: WordRole::Unclear,
+            role: WordRole::Unclear,
             is_in_exec: false,
         }
     }
@@ -93,14 +93,14 @@ impl Position {
     /// Returns whether the next word may be in the place of the program.
     pub(super) fn expects_program(self) -> bool {
         matches!(
-            self.spot,
+            self.role,
             WordRole::Program | WordRole::AfterTime | WordRole::InLauncher(_, 0)
         )
     }
 
     /// Returns whether the next word is an argument of a program that takes no password.
     pub(super) fn is_in_passwordless_program(self) -> bool {
-        matches!(self.spot, WordRole::InFind | WordRole::InFileTool)
+        matches!(self.role, WordRole::InFind | WordRole::InFileTool)
     }
 
     /// Notes the brackets and redirections that a script has before the next word.
@@ -117,19 +117,19 @@ impl Position {
         let ends_exec = matches!((previous, word), (_, ";" | "\\;") | ("{}", "+"));
         if self.is_in_exec && ends_exec {
             self.is_in_exec = false;
-            self.spot = WordRole::InFind;
+            self.role = WordRole::InFind;
         } else if matches!(word, ";" | "|" | "||" | "&" | "&&") {
             // The shell behind ssh(1) takes such an argument for an operator.
             *self = Self::default();
         } else if may_begin_command(word) {
-            self.spot = WordRole::Unclear;
-        } else if matches!(self.spot, WordRole::InFind)
+            self.role = WordRole::Unclear;
+        } else if matches!(self.role, WordRole::InFind)
             && is_among("-exec -execdir -ok -okdir", word)
         {
             self.is_in_exec = true;
-            self.spot = WordRole::Program;
+            self.role = WordRole::Program;
         } else {
-            self.spot = self.spot.next_role(word, previous);
+            self.role = self.role.next_role(word, previous);
         }
     }
 }

@@ -62,7 +62,7 @@ impl<'a> KeptLease<'a> {
         }
         wake_ups.add(release_notices.as_fd(), readable)?;
 
-        let tenure = HistoryFacts {
+        let history_facts = HistoryFacts {
             claimant: plan.claimant.clone(),
             granted_at: sent,
             waited,
@@ -72,7 +72,7 @@ impl<'a> KeptLease<'a> {
             granted_at: sent,
             // `acquire` has checked that the lease has enough time left, so no confirmation is needed.
             lease: HeldLease::begin(plan.lease, sent, sent),
-            renewer: Renewer::new(grant, plan.ttl, Some(tenure)),
+            renewer: Renewer::new(grant, plan.ttl, Some(history_facts)),
             events,
             release_notices,
             wake_ups,

@@ -282,22 +282,22 @@ fn draw_chart(
         None
     };
     let now = clock::host_time().taken_as_store_time().unix_millis();
-    let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
-    let failed = timeline.failed_runs_of_services(&overview);
-    timeline.mark_as_normal_stops(&runs_asked_to_stop(&mut session, &failed)?);
+    let mut chart = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
+    let failed = chart.failed_runs_of_services(&overview);
+    chart.mark_as_normal_stops(&runs_asked_to_stop(&mut session, &failed)?);
     // A due time belongs to no host.
     if grouping == LanesArg::Key && query.host.is_none() {
-        timeline.add_troubles(&overview);
+        chart.add_troubles(&overview);
     }
     if args.html.is_some() {
-        timeline.trim_empty_beginning();
+        chart.trim_empty_beginning();
     }
 
     let outputs = session
-        .ask_if_permitted(|store| store.outputs(&view::runs_with_quotable_output(&timeline)))?;
+        .ask_if_permitted(|store| store.outputs(&view::runs_with_quotable_output(&chart)))?;
     let text = match &args.html {
-        None => view::render_chart(&timeline, &overview, &outputs, stdout_screen()),
-        Some(_) => view::render_page(&timeline, &skips, &overview, &outputs),
+        None => view::render_chart(&chart, &overview, &outputs, stdout_screen()),
+        Some(_) => view::render_page(&chart, &skips, &overview, &outputs),
     };
 
     progress.clear();

@@ -469,12 +469,12 @@ impl Supervisor {
             },
             End::Dropped => End::Dropped,
         };
-        let occasion = if is_lost {
+        let reason = if is_lost {
             ReleaseReason::AfterLoss
         } else {
             ReleaseReason::Voluntary
         };
-        self.lease.begin_release(end, occasion, now);
+        self.lease.begin_release(end, reason, now);
 
         if self.would_rerun_without_release(&outcome) {
             self.lease.retry_until_expiry();

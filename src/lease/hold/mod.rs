@@ -305,7 +305,7 @@ impl HeldLease {
 
     /// Releases the lease when the work is done, or has stopped after a loss.
     pub(crate) fn release(&mut self, end: End, now: Tick) {
-        let occasion = match self.check_for_loss(now) {
+        let reason = match self.check_for_loss(now) {
             Some(_) => ReleaseReason::AfterLoss,
             None => ReleaseReason::Voluntary,
         };
@@ -313,19 +313,19 @@ impl HeldLease {
         if matches!(self.lost, Some(Loss::Revoked(_))) && now < self.kill_at() {
             self.begin_release(End::Dropped, ReleaseReason::Voluntary, now);
         } else {
-            self.begin_release(end, occasion, now);
+            self.begin_release(end, reason, now);
         }
     }
 
     /// Like [`Self::release`], for a caller that knows why its work has ended. Does nothing if the
     /// release has already begun.
-    pub(crate) fn begin_release(&mut self, end: End, occasion: ReleaseReason, now: Tick) {
+    pub(crate) fn begin_release(&mut self, end: End, reason: ReleaseReason, now: Tick) {
         if self.has_begun_release() {
             return;
         }
 
         self.renew_at = None;
-        let is_lost = occasion == ReleaseReason::AfterLoss;
+        let is_lost = reason == ReleaseReason::AfterLoss;
         let row_must_stay = is_lost && self.plan.delays_after_loss;
         if self.gone || row_must_stay {
             self.phase = LeasePhase::Leaving;

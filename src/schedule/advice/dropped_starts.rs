@@ -42,7 +42,7 @@ impl Observer<'_> {
         // Record an invocation within the grace too, so that the host's next invocation is
         // recognized as its second.
         let is_only_start_of_host =
-            start.is_interval() && delay >= SAME_TICK && self.is_only_start_of_host(start, holders);
+            start.is_interval() && delay >= SAME_TICK && self.record_start_of_host(start, holders);
         if is_only_start_of_host || delay <= start.grace() {
             return None;
         }
@@ -73,7 +73,7 @@ impl Observer<'_> {
 
     /// Records an invocation, and returns whether it is its host's only known invocation in the
     /// interval. Each host may start an interval job at a different time.
-    fn is_only_start_of_host(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
+    fn record_start_of_host(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair_with_run(start) else {
             let running = renewing_run(holders);
             let host = match running {

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `first_open_due_time()`, `start_of_grace()` | 02:00 |
 //! | `last_open_due_time(now)` | 03:00 |
-//! | `coming_due_time()` | 04:00 |
+//! | `next_future_due_time()` | 04:00 |
 //! | `overdue_by()` | 80 minutes |
 
 use std::time::Duration;

@@ -131,7 +131,7 @@ impl KvBackend for EtcdBackend {
         } else {
             Freshness::Remembered
         };
-        if changes.is_empty() || snapshot.basis < needed {
+        if changes.is_empty() || snapshot.freshness < needed {
             return Ok((false, self.read(snapshot)?));
         }
 

@@ -125,7 +125,7 @@ pub(crate) struct Snapshot {
     pub(crate) only_slots: Vec<u16>,
     /// The version of all cells together, if the server has one.
     pub(crate) revision: Option<i64>,
-    pub(crate) basis: Freshness,
+    pub(crate) freshness: Freshness,
 }
 
 /// How reliable a [`Snapshot`] is, from least to most.
@@ -149,14 +149,14 @@ impl Snapshot {
             cells,
             only_slots: Vec::new(),
             revision: None,
-            basis: Freshness::Current,
+            freshness: Freshness::Current,
         }
     }
 
     /// Returns the guess that a key is unused.
     pub(super) fn unused(key: &Key) -> Self {
         Self {
-            basis: Freshness::Guess,
+            freshness: Freshness::Guess,
             ..Self::new(key.clone(), 0, Vec::new())
         }
     }

@@ -67,9 +67,9 @@ impl<C: KvBackend> KvStore<C> {
         self
     }
 
-    pub(super) fn limit_cache_freshness(&mut self, basis: Freshness) {
+    pub(super) fn limit_cache_freshness(&mut self, freshness: Freshness) {
         if let Some((snapshot, _)) = &mut self.last {
-            snapshot.basis = snapshot.basis.min(basis);
+            snapshot.freshness = snapshot.freshness.min(freshness);
         }
     }
 
@@ -80,7 +80,7 @@ impl<C: KvBackend> KvStore<C> {
             Some((snapshot, at)) if snapshot.key == *key => (snapshot.clone(), *at),
             _ => return Snapshot::unused(key),
         };
-        if snapshot.basis != Freshness::Current {
+        if snapshot.freshness != Freshness::Current {
             let passed = to_millis(clock::now() - at);
             snapshot.now = snapshot.now.saturating_add_unsigned(passed);
         }
@@ -124,7 +124,7 @@ impl<C: KvBackend> KvStore<C> {
         for _ in 0..MAX_ATTEMPTS {
             let snapshot = self.cached_snapshot(key);
             let (answer, changes) = decide(&snapshot);
-            if changes.is_empty() && snapshot.basis == Freshness::Current {
+            if changes.is_empty() && snapshot.freshness == Freshness::Current {
                 return Ok((answer, snapshot));
             }
 

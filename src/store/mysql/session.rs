@@ -21,12 +21,12 @@ pub(super) const SESSION_STATEMENT_COUNT: usize = 2;
 pub(super) fn session_statements(
     lock_wait_seconds: u64,
     idle_seconds: u64,
-    lacks: UnsupportedSettings,
+    unsupported: UnsupportedSettings,
     node: NodeState,
     need: GroupNeed,
     needs_primary: bool,
 ) -> [String; SESSION_STATEMENT_COUNT] {
-    let clock = if lacks.clock {
+    let clock = if unsupported.clock {
         ""
     } else {
         "timestamp=DEFAULT, "
@@ -34,11 +34,11 @@ pub(super) fn session_statements(
     // A Galera node may be behind the others. It must apply their commits before it
     // answers reads (1), UPDATE and DELETE (2), and INSERT (4). Elsewhere the
     // variable has no effect.
-    let sync = lacks.wsrep.wrap_galera_only(", wsrep_sync_wait=7");
+    let sync = unsupported.wsrep.wrap_galera_only(", wsrep_sync_wait=7");
 
-    let (mut mode, consistency) = lacks
+    let (mut mode, consistency) = unsupported
         .group
-        .sql_mode_and_settings(need, sql_mode_with_galera_checks(lacks));
+        .sql_mode_and_settings(need, sql_mode_with_galera_checks(unsupported));
     if needs_primary {
         mode = format!("IF({IS_READ_ONLY},'{NEEDS_PRIMARY}',{mode})");
     }
@@ -59,20 +59,22 @@ pub(super) fn session_statements(
 
 /// Returns an expression for `sql_mode`. It yields the strict mode, or a mode that does not exist
 /// and so makes the settings fail.
-fn sql_mode_with_galera_checks(lacks: UnsupportedSettings) -> String {
+fn sql_mode_with_galera_checks(unsupported: UnsupportedSettings) -> String {
     let mut mode = "'STRICT_ALL_TABLES'".to_owned();
 
     // A Galera node reads its clock once for a packet, before the packet can reset a preset time.
     // In that case, the settings have to fail. (With --sysdate-is-now there is nothing to compare.)
-    if !lacks.clock {
+    if !unsupported.clock {
         let is_preset = "@@wsrep_on AND ABS(TIMESTAMPDIFF(SECOND,SYSDATE(),NOW()))>1";
-        let or_is_preset = lacks.wsrep.wrap_galera_only(&format!("OR {is_preset}"));
+        let or_is_preset = unsupported
+            .wsrep
+            .wrap_galera_only(&format!("OR {is_preset}"));
         mode = format!("IF(0{or_is_preset},'{PRESET_CLOCK}',{mode})");
     }
 
     // Likewise, the settings fail on a MySQL with Galera, before it can return stale data. A
     // separate query would cost every other MySQL a round trip.
-    if lacks.wsrep == Wsrep::IfMariadb {
+    if unsupported.wsrep == Wsrep::IfMariadb {
         mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
     }
     mode
@@ -140,8 +142,8 @@ const MYSQL_WITH_GALERA: &str = "@@version_comment LIKE '%XtraDB Cluster%' \
 pub(super) const HAS_GALERA: &str = "THE_SETTINGS_OF_GALERA";
 
 /// Returns an expression that is null on a Galera node, and `call` elsewhere.
-pub(super) fn unless_galera_sql(call: &str, lacks: UnsupportedSettings) -> String {
-    let is_on = lacks.wsrep.wrap_galera_only("OR @@wsrep_on");
+pub(super) fn unless_galera_sql(call: &str, unsupported: UnsupportedSettings) -> String {
+    let is_on = unsupported.wsrep.wrap_galera_only("OR @@wsrep_on");
     format!("IF({MYSQL_WITH_GALERA}{is_on},NULL,{call})")
 }
 

@@ -376,7 +376,7 @@ impl KvBackend for ZooKeeperBackend {
                 return cells.renew_waiter(snapshot, change);
             }
 
-            let mut latest = match snapshot.basis {
+            let mut latest = match snapshot.freshness {
                 Freshness::Guess => cells.read(snapshot)?,
                 Freshness::Remembered | Freshness::Current => snapshot.clone(),
             };

@@ -52,13 +52,13 @@ const MINUTES_PER_DAY: i64 = 1440;
 
 /// Returns the list of problems and the chart. `outputs` are the last lines of failed jobs.
 pub(crate) fn render_chart(
-    timeline: &HistoryChart<'_>,
+    chart: &HistoryChart<'_>,
     overview: &Overview,
     outputs: &HashMap<Grant, String>,
     screen: Option<Screen>,
 ) -> String {
     let mut problems = render_diagnoses(overview, outputs, screen);
-    let mut failures = Failures::per_key(timeline);
+    let mut failures = Failures::per_key(chart);
     // A diagnosis that quotes the job's output has already reported its failures.
     failures.retain(|failures| {
         let diagnosis = overview.diagnoses.get(&failures.last.grant.key);
@@ -70,7 +70,7 @@ pub(crate) fn render_chart(
     }
     problems += &omitted_count_line(failures.len(), "dblock history --failed");
 
-    let lanes = render_lanes(timeline, screen);
+    let lanes = render_lanes(chart, screen);
     // Includes the blank line and the next prompt.
     let height = problems.lines().count() + lanes.lines().count() + 2;
     match screen {
@@ -137,13 +137,8 @@ fn omitted_count_line(count: usize, command: &str) -> String {
 }
 
 /// Returns the chart, with times in the reader's zone.
-fn render_lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
-    let Some(widest) = timeline
-        .lanes
-        .keys()
-        .map(|name| width(&sanitize(name)))
-        .max()
-    else {
+fn render_lanes(chart: &HistoryChart<'_>, screen: Option<Screen>) -> String {
+    let Some(widest) = chart.lanes.keys().map(|name| width(&sanitize(name))).max() else {
         return "no history found\n".to_owned();
     };
 
@@ -154,23 +149,20 @@ fn render_lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
     let totals = if has_totals { TOTALS_HEADER } else { "" };
     let columns = (room - totals.len()).max(LANE_MIN);
 
-    let to = timeline.to;
-    let length = format_duration(millis(timeline.span_millis()));
+    let to = chart.to;
+    let length = format_duration(millis(chart.span_millis()));
     let end = format!("{} {} ({length})", format_with_weekday(to), zone_name(to));
-    let [labels, dates] = axis_lines(timeline, columns);
+    let [labels, dates] = axis_lines(chart, columns);
     let axis: String = [dates, labels + totals]
         .iter()
         .filter(|line| !line.trim().is_empty())
         .map(|line| format!("{:margin$}{}\n", "", line.trim_end()))
         .collect();
-    let mut text = join_or_stack(
-        &[format_with_weekday(timeline.from) + " to", end],
-        " ",
-        full,
-    ) + &axis;
+    let mut text =
+        join_or_stack(&[format_with_weekday(chart.from) + " to", end], " ", full) + &axis;
 
     let mut used_glyphs = Vec::new();
-    for (name, lane) in timeline.ordered_lanes() {
+    for (name, lane) in chart.ordered_lanes() {
         let name = shortened(&sanitize(name), margin - 2);
         let tone = if lane.trouble.is_some() {
             Tone::Bad
@@ -178,7 +170,7 @@ fn render_lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
             Tone::Good
         };
         let mut line = tone.paint_line(&name, screen) + &" ".repeat(margin - width(&name));
-        for run in lane_cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
+        for run in lane_cells(chart, lane, columns).chunk_by(PartialEq::eq) {
             match run[0] {
                 Some(glyph) => {
                     used_glyphs.push(glyph);
@@ -196,7 +188,7 @@ fn render_lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
     }
 
     // The first axis may scroll out of sight.
-    if screen.is_some_and(|screen| timeline.lanes.len() > screen.height / 2) {
+    if screen.is_some_and(|screen| chart.lanes.len() > screen.height / 2) {
         text += &axis;
     }
     if !used_glyphs.is_empty() {
@@ -228,11 +220,11 @@ fn join_or_stack(parts: &[String], separator: &str, room: usize) -> String {
     parts.join(if fits { separator } else { "\n" }) + "\n"
 }
 
-fn lane_cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Glyph>> {
+fn lane_cells(chart: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Glyph>> {
     let edge = |column: usize| {
-        let offset = i128::from(timeline.span_millis()) * column as i128 / columns as i128;
+        let offset = i128::from(chart.span_millis()) * column as i128 / columns as i128;
         // The last column includes the present moment.
-        timeline.from + offset as i64 + i64::from(column == columns)
+        chart.from + offset as i64 + i64::from(column == columns)
     };
     (0..columns)
         .map(|column| lane.glyph_in(edge(column), edge(column + 1)))
@@ -240,12 +232,12 @@ fn lane_cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> V
 }
 
 /// Returns the line with the weekdays or times, and the line with the dates.
-fn axis_lines(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
+fn axis_lines(chart: &HistoryChart<'_>, columns: usize) -> [String; 2] {
     let mut labels = String::new();
     let mut dates = String::new();
-    for AxisTick { at, label, date } in axis_ticks(timeline, columns) {
-        let offset = i128::from(at - timeline.from);
-        let place = (offset * columns as i128 / i128::from(timeline.span_millis())) as usize;
+    for AxisTick { at, label, date } in axis_ticks(chart, columns) {
+        let offset = i128::from(at - chart.from);
+        let place = (offset * columns as i128 / i128::from(chart.span_millis())) as usize;
         let is_free = |line: &str| line.is_empty() || line.len() < place;
         if !is_free(&labels) || place >= columns {
             continue;
@@ -259,7 +251,7 @@ fn axis_lines(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
             {
                 dates = format!("{dates:place$}{date}");
             }
-        } else if date.is_some() && start_of_day(at) == start_of_day(timeline.to) {
+        } else if date.is_some() && start_of_day(at) == start_of_day(chart.to) {
             // The last day has only just begun. Its name goes to the left of its tick, above it.
             labels = format!("{labels:place$}|");
             dates = with_today_label(&dates, place);
@@ -292,20 +284,20 @@ pub(super) struct AxisTick {
 }
 
 /// Returns the ticks for an axis of this width.
-pub(super) fn axis_ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick> {
-    let step = minutes_between_ticks(timeline, columns);
+pub(super) fn axis_ticks(chart: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick> {
+    let step = minutes_between_ticks(chart, columns);
 
     let mut ticks = Vec::new();
-    let mut next = start_of_day(timeline.from);
+    let mut next = start_of_day(chart.from);
     while let Some(day) = next
-        && day.timestamp().as_millisecond() <= timeline.to
+        && day.timestamp().as_millisecond() <= chart.to
     {
         next = day.checked_add((step / MINUTES_PER_DAY).max(1).days()).ok();
         for minute in (0..MINUTES_PER_DAY).step_by(step as usize) {
             let time = day.saturating_add(minute.minutes());
             let at = time.timestamp().as_millisecond();
             let is_before_next = next.as_ref().is_some_and(|next| time < *next);
-            if !is_before_next || !(timeline.from..=timeline.to).contains(&at) {
+            if !is_before_next || !(chart.from..=chart.to).contains(&at) {
                 continue;
             }
 
@@ -322,8 +314,8 @@ pub(super) fn axis_ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<Axi
 }
 
 /// Returns the shortest of [`TICK_STEPS_MINUTES`] that leaves room for the labels, or else the longest.
-fn minutes_between_ticks(timeline: &HistoryChart<'_>, columns: usize) -> i64 {
-    let minutes = timeline.span_millis() / 60_000;
+fn minutes_between_ticks(chart: &HistoryChart<'_>, columns: usize) -> i64 {
+    let minutes = chart.span_millis() / 60_000;
     for step in TICK_STEPS_MINUTES {
         // Single days may be closer together, so that a week shows all of its names.
         let spacing = if step == MINUTES_PER_DAY { 5 } else { 10 };
@@ -348,7 +340,7 @@ mod tests {
     use crate::lock::{Cause, Ending, Entry, HOUR, Key, Skips, Token};
     use crate::views::history::timeline::tests;
 
-    fn timeline(from: i64, to: i64) -> HistoryChart<'static> {
+    fn chart(from: i64, to: i64) -> HistoryChart<'static> {
         HistoryChart {
             from,
             to,
@@ -361,7 +353,7 @@ mod tests {
     fn a_day_that_has_just_begun_is_labelled() {
         let midnight = start_of_day(1_800_000_000_000).expect("a day");
         let to = midnight.timestamp().as_millisecond() + 2 * HOUR;
-        let [labels, dates] = axis_lines(&timeline(to - 7 * 24 * HOUR, to), 42);
+        let [labels, dates] = axis_lines(&chart(to - 7 * 24 * HOUR, to), 42);
         assert!(
             labels.ends_with('|') && dates.ends_with(" today"),
             "{dates}\n{labels}"
@@ -382,8 +374,8 @@ mod tests {
         ] {
             for columns in [20, 60, 200] {
                 let begin = 1_790_000_123_456;
-                let timeline = timeline(begin, begin + length);
-                let ticks = axis_ticks(&timeline, columns);
+                let chart = chart(begin, begin + length);
+                let ticks = axis_ticks(&chart, columns);
                 assert!(
                     ticks.len() <= columns / 5 + 2,
                     "{length} {columns}: {ticks:?}"
@@ -394,7 +386,7 @@ mod tests {
                     assert!((begin..=begin + length).contains(moment));
                 }
                 assert_eq!(
-                    axis_lines(&timeline, columns).map(|line| line.len()),
+                    axis_lines(&chart, columns).map(|line| line.len()),
                     [columns; 2]
                 );
             }
@@ -405,7 +397,7 @@ mod tests {
     fn a_week_has_its_weekdays_and_dates() {
         let monday = start_of_day(1_797_847_200_000).expect("a day");
         let from = monday.timestamp().as_millisecond();
-        let [labels, dates] = axis_lines(&timeline(from, from + 7 * 24 * HOUR), 42);
+        let [labels, dates] = axis_lines(&chart(from, from + 7 * 24 * HOUR), 42);
         assert!(labels.contains("|Tue  |Wed  |Thu  |Fri  |Sat"), "{labels}");
         assert_eq!(dates.find("12-22"), labels.find("|Tue"), "{dates}");
     }
@@ -414,14 +406,14 @@ mod tests {
     fn failures_and_their_last_lines_stay_on_the_screen() {
         let runs = [entry(0, Ending::Timeout), entry(1, Ending::Timeout)];
         let outputs = HashMap::from([(runs[1].grant.clone(), "a\nb\nc\x1bd\n".to_owned())]);
-        let timeline = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
+        let chart = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
         let drawn = |height| {
             let screen = Screen {
                 width: 80,
                 height,
                 color: false,
             };
-            render_chart(&timeline, &Overview::default(), &outputs, Some(screen))
+            render_chart(&chart, &Overview::default(), &outputs, Some(screen))
         };
         assert!(drawn(24).starts_with("x k: failed 2 times since "));
         assert!(drawn(6).ends_with("(timeout)\n  | b\n  | c d\n"));
@@ -430,7 +422,7 @@ mod tests {
     #[test]
     fn chart_and_page_begin_with_the_diagnosis() {
         let runs = [entry(0, Ending::Timeout)];
-        let timeline = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
+        let chart = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
         let diagnosis = Diagnosis {
             kind: DiagnosisKind::Failing,
             headline: "again".to_owned(),
@@ -444,7 +436,7 @@ mod tests {
             .diagnoses
             .insert(runs[0].grant.key.clone(), diagnosis);
         let outputs = HashMap::from([(runs[0].grant.clone(), "why".to_owned())]);
-        let text = render_chart(&timeline, &overview, &outputs, None);
+        let text = render_chart(&chart, &overview, &outputs, None);
         let start = "k: FAILING. Again
             | why
   do now    dblock run
@@ -452,7 +444,7 @@ mod tests {
 
 ";
         assert!(text.starts_with(start), "{text}");
-        let page = crate::views::history::render_page(&timeline, &[], &overview, &HashMap::new());
+        let page = crate::views::history::render_page(&chart, &[], &overview, &HashMap::new());
         let first = page.split("<h2").nth(1).expect("a section");
         assert!(first.contains("<code>dblock run</code>"), "{first}");
     }
@@ -473,7 +465,7 @@ mod tests {
             .enumerate()
             .map(|(number, ending)| entry(i64::try_from(number).expect("few"), ending))
             .collect();
-        let timeline = HistoryChart::new(&rows, &[], &skips, LanesArg::Key, HOUR, None);
+        let chart = HistoryChart::new(&rows, &[], &skips, LanesArg::Key, HOUR, None);
         for columns in [30, 60, 100, 120] {
             let drawn = |color| {
                 let screen = Screen {
@@ -481,7 +473,7 @@ mod tests {
                     height: 24,
                     color,
                 };
-                render_lanes(&timeline, Some(screen))
+                render_lanes(&chart, Some(screen))
             };
             let (bare, colored) = (drawn(false), drawn(true));
             assert_ne!(bare, colored);
@@ -506,14 +498,14 @@ mod tests {
             in_a_row: 9,
             last_at: HOUR / 2,
         }];
-        let timeline = HistoryChart::new(&[], &[], &skips, LanesArg::Key, HOUR, None);
+        let chart = HistoryChart::new(&[], &[], &skips, LanesArg::Key, HOUR, None);
         for columns in [40, 80, 200] {
             let screen = Some(Screen {
                 width: columns,
                 height: 24,
                 color: false,
             });
-            let text = render_lanes(&timeline, screen);
+            let text = render_lanes(&chart, screen);
             assert!(text.lines().all(|line| width(line) <= columns), "{text}");
             let lane = text.lines().find(|line| line.starts_with("a key"));
             let lane = lane.expect("the lane is there");

@@ -21,19 +21,19 @@ pub(super) struct Failures<'a> {
 
 impl<'a> Failures<'a> {
     /// Returns the failures of each key: ongoing ones first, then the most recent.
-    pub(super) fn per_key(timeline: &HistoryChart<'a>) -> Vec<Self> {
+    pub(super) fn per_key(chart: &HistoryChart<'a>) -> Vec<Self> {
         let mut keys: BTreeMap<&Key, Vec<&Entry>> = BTreeMap::new();
-        let leases = timeline
+        let leases = chart
             .bars()
             .filter(|bar| !bar.is_stopped_service())
             .filter_map(Bar::entry);
-        for entry in leases.chain(timeline.ends_of_failures.iter().copied()) {
+        for entry in leases.chain(chart.ends_of_failures.iter().copied()) {
             keys.entry(&entry.grant.key).or_default().push(entry);
         }
 
         let mut all: Vec<Self> = keys
             .into_values()
-            .filter_map(|runs| Self::from_runs(runs, timeline.to))
+            .filter_map(|runs| Self::from_runs(runs, chart.to))
             .collect();
         all.sort_by_key(|failures| (failures.recovered, Reverse(failures.last.ended_at)));
         all
@@ -111,8 +111,8 @@ mod tests {
         });
         let at = |hour| format_time(hour * HOUR, 48 * HOUR);
         for grouping in [LanesArg::Key, LanesArg::Host] {
-            let timeline = HistoryChart::new(&runs, &[], &[], grouping, 48 * HOUR, None);
-            let all = Failures::per_key(&timeline).into_iter();
+            let chart = HistoryChart::new(&runs, &[], &[], grouping, 48 * HOUR, None);
+            let all = Failures::per_key(&chart).into_iter();
             assert_eq!(
                 all.map(|failures| failures.sentence).collect::<Vec<_>>(),
                 [

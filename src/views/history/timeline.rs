@@ -502,8 +502,8 @@ pub(super) mod tests {
     fn the_run_of_a_dead_host_is_drawn_once_and_ends_with_its_lease() {
         let rows = [row("a", State::Expired, 0)];
         let bars = |entries: &[Entry], grouping, since| {
-            let timeline = HistoryChart::new(entries, &rows, &[], grouping, HOUR, since);
-            let bars = timeline.bars();
+            let chart = HistoryChart::new(entries, &rows, &[], grouping, HOUR, since);
+            let bars = chart.bars();
             bars.map(|bar| (bar.glyph, bar.to)).collect::<Vec<_>>()
         };
         for grouping in [LanesArg::Key, LanesArg::Host] {
@@ -524,9 +524,9 @@ pub(super) mod tests {
                 row.acquired_at = Some(now - 6 * HOUR);
             }
             let week = Some(Duration::from_secs(7 * 86_400));
-            let mut timeline = HistoryChart::new(&[], &[], &[], LanesArg::Key, now, week);
-            timeline.add_troubles(&overview);
-            timeline.lanes.get("k").map_or(0, |lane| lane.missed.len())
+            let mut chart = HistoryChart::new(&[], &[], &[], LanesArg::Key, now, week);
+            chart.add_troubles(&overview);
+            chart.lanes.get("k").map_or(0, |lane| lane.missed.len())
         };
         // It is 08:00, and the job is due at 02:00.
         assert_eq!(missed("cron, ok 54h"), 2);
@@ -566,9 +566,9 @@ pub(super) mod tests {
             skips("c", 0, Cause::Done, 100),
         ];
         let layout = |grouping| {
-            let timeline = HistoryChart::new(&entries, &[], &skips, grouping, 10_000, None);
-            assert_eq!((timeline.from, timeline.to), (1000, 60_000));
-            let lanes = timeline.lanes.iter();
+            let chart = HistoryChart::new(&entries, &[], &skips, grouping, 10_000, None);
+            assert_eq!((chart.from, chart.to), (1000, 60_000));
+            let lanes = chart.lanes.iter();
             let lane = |(name, lane): (&&str, &Lane<'_>)| {
                 (name.to_string(), lane.bars.len(), lane.skip_count())
             };
@@ -590,8 +590,8 @@ pub(super) mod tests {
         let entries = [entry("a", "h", 1000, 2000, Ending::Exited)];
         let span = |now, since: Option<u64>| {
             let since = since.map(Duration::from_millis);
-            let timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, now, since);
-            (timeline.from, timeline.to)
+            let chart = HistoryChart::new(&entries, &[], &[], LanesArg::Key, now, since);
+            (chart.from, chart.to)
         };
         assert_eq!(span(9000, None), (1000, 9000));
         assert_eq!(span(9000, Some(8500)), (500, 9000));
@@ -608,12 +608,12 @@ pub(super) mod tests {
         let entries = [entry("a", "h", now - HOUR, now, Ending::Exited)];
         let start = |days: u64, has_troubles| {
             let since = Some(Duration::from_secs(days * 86_400));
-            let mut timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, now, since);
+            let mut chart = HistoryChart::new(&entries, &[], &[], LanesArg::Key, now, since);
             if has_troubles {
-                timeline.add_troubles(&overview);
+                chart.add_troubles(&overview);
             }
-            timeline.trim_empty_beginning();
-            timeline.from
+            chart.trim_empty_beginning();
+            chart.from
         };
 
         assert_eq!(start(30, false), now - HOUR);
@@ -629,8 +629,8 @@ pub(super) mod tests {
             entry("a", "h", 250, 250, Ending::Lost),
             entry("a", "h", 300, 400, Ending::Released),
         ];
-        let timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, 1000, None);
-        let lane = &timeline.lanes["a"];
+        let chart = HistoryChart::new(&entries, &[], &[], LanesArg::Key, 1000, None);
+        let lane = &chart.lanes["a"];
         for (from, to, glyph) in [
             (0, 100, None),
             (0, 101, Some(Glyph::Succeeded)),

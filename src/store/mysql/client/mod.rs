@@ -58,7 +58,7 @@ pub(super) struct ReconnectingClient {
     /// After such a packet, the time until which the connection can be relied on.
     usable_until: Option<Tick>,
     /// The settings that the server has refused so far.
-    pub(super) lacks: UnsupportedSettings,
+    pub(super) unsupported: UnsupportedSettings,
     /// False on Galera: see [`session::IS_IN_TRANSACTION`]. The first attempt at a key finds it out.
     pub(super) has_reliable_transactions: Option<bool>,
     /// What the packets need of a member of a group, for the time being.
@@ -89,7 +89,7 @@ impl ReconnectingClient {
             hides_sleeps: false,
             is_waiting: false,
             usable_until: None,
-            lacks: UnsupportedSettings::default(),
+            unsupported: UnsupportedSettings::default(),
             has_reliable_transactions: None,
             need: GroupNeed::Nothing,
             wants_lease: false,
@@ -127,7 +127,8 @@ impl ReconnectingClient {
     ) -> T {
         // Skip the membership check once a grant has shown that the server is in no group. The
         // check is slow enough to make connections pile up when a thousand jobs end together.
-        let has_no_group = self.dialer.is_holding && self.lacks.group == GroupMembership::Unlikely;
+        let has_no_group =
+            self.dialer.is_holding && self.unsupported.group == GroupMembership::Unlikely;
         self.need = if has_no_group {
             GroupNeed::Nothing
         } else {
@@ -232,7 +233,7 @@ impl ReconnectingClient {
             (None, Some(error)) => Err(error),
             (None, None) => {
                 let open = connect::connect(&self.database, &mut self.dialer)?;
-                self.lacks.user_locks = open.is_tidb;
+                self.unsupported.user_locks = open.is_tidb;
                 Ok(open)
             }
         }
@@ -294,7 +295,7 @@ impl ReconnectingClient {
     }
 
     fn read_only_check_if_supported(&self, check: ReadOnlyCheck) -> ReadOnlyCheck {
-        if self.lacks.read_only {
+        if self.unsupported.read_only {
             ReadOnlyCheck::Never
         } else {
             check
@@ -354,11 +355,17 @@ impl ReconnectingClient {
         let mut node = NodeState::Ready;
         let mut has_own_clock = false;
         loop {
-            let tried = (self.lacks, node, has_own_clock);
+            let tried = (self.unsupported, node, has_own_clock);
             let check = self.read_only_check_if_supported(check);
             let needs_primary = check != ReadOnlyCheck::Never;
-            let settings =
-                session::session_statements(wait, idle, self.lacks, node, self.need, needs_primary);
+            let settings = session::session_statements(
+                wait,
+                idle,
+                self.unsupported,
+                node,
+                self.need,
+                needs_primary,
+            );
             let mut packet = [&settings, statements].concat();
             if check == ReadOnlyCheck::BeforeAndAfter {
                 packet.push(format!("SELECT {IS_READ_ONLY}"));
@@ -376,25 +383,25 @@ impl ReconnectingClient {
 
             let says = |part| refusal.message.contains(part);
             match refusal.code {
-                1290 if says("secure-timestamp") => self.lacks.clock = true,
-                1193 if says("wsrep") => self.lacks.wsrep = Wsrep::Absent,
-                1231 if says(HAS_GALERA) => self.lacks.wsrep = Wsrep::Present,
-                1231 if says(HAS_GROUP) => self.lacks.group = GroupMembership::Member,
+                1290 if says("secure-timestamp") => self.unsupported.clock = true,
+                1193 if says("wsrep") => self.unsupported.wsrep = Wsrep::Absent,
+                1231 if says(HAS_GALERA) => self.unsupported.wsrep = Wsrep::Present,
+                1231 if says(HAS_GROUP) => self.unsupported.group = GroupMembership::Member,
                 // The next host of the URL need not be a member.
-                1305 if self.lacks.group == GroupMembership::Member => {
-                    self.lacks.group = GroupMembership::Unsupported
+                1305 if self.unsupported.group == GroupMembership::Member => {
+                    self.unsupported.group = GroupMembership::Unsupported
                 }
                 1049 | 1142 | 1146 | 1193
                     if says("global_variables")
                         || says("performance_schema")
                         || says("gtid_mode") =>
                 {
-                    self.lacks.group = GroupMembership::Unsupported;
+                    self.unsupported.group = GroupMembership::Unsupported;
                 }
                 // A Galera node that is not ready executes nothing but SET and SHOW.
                 1047 if answers.is_empty() => node = NodeState::Unready,
                 _ if needs_primary && primary::rejects_read_only_check(refusal) => {
-                    self.lacks.read_only = true;
+                    self.unsupported.read_only = true;
                 }
                 _ if says(PRESET_CLOCK) && !has_own_clock => {
                     has_own_clock = true;
@@ -402,7 +409,7 @@ impl ReconnectingClient {
                 }
                 _ => {}
             }
-            if tried == (self.lacks, node, has_own_clock) {
+            if tried == (self.unsupported, node, has_own_clock) {
                 return sent;
             }
         }
@@ -459,9 +466,9 @@ impl SqlClient for ReconnectingClient {
         self.hides_sleeps = false;
         // The next connection may be to another server.
         self.reads_replica_until = None;
-        self.lacks.read_only = false;
-        if self.lacks.group == GroupMembership::Unsupported {
-            self.lacks.group = GroupMembership::Unlikely;
+        self.unsupported.read_only = false;
+        if self.unsupported.group == GroupMembership::Unsupported {
+            self.unsupported.group = GroupMembership::Unlikely;
         }
         self.activity.clear();
     }

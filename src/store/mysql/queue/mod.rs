@@ -117,11 +117,15 @@ impl MysqlQueue {
     }
 
     /// Returns the statements that take this client's waiter out of the queue, if it may still be there.
-    pub(super) fn own_removal_statements(&self, lacks: UnsupportedSettings) -> Vec<String> {
-        self.removal_statements(self.waiter.as_slice(), lacks)
+    pub(super) fn own_removal_statements(&self, unsupported: UnsupportedSettings) -> Vec<String> {
+        self.removal_statements(self.waiter.as_slice(), unsupported)
     }
 
-    fn removal_statements(&self, waiters: &[Owner], lacks: UnsupportedSettings) -> Vec<String> {
+    fn removal_statements(
+        &self,
+        waiters: &[Owner],
+        unsupported: UnsupportedSettings,
+    ) -> Vec<String> {
         let Some(own) = &self.waiter else {
             return Vec::new();
         };
@@ -131,7 +135,7 @@ impl MysqlQueue {
             statements.push(SQL.forget_waiters_sql(waiters));
         }
         if self.has_locks {
-            statements.push(statements::release_waiter_lock_sql(own, lacks));
+            statements.push(statements::release_waiter_lock_sql(own, unsupported));
         }
         if self.position.has_hidden_sleeps && self.may_hide_sleeps {
             statements.push(statements::RESTORE_SLOW_LOG.to_owned());
@@ -143,9 +147,9 @@ impl MysqlQueue {
     pub(super) fn leave_statements(
         &mut self,
         waiters: &[Owner],
-        lacks: UnsupportedSettings,
+        unsupported: UnsupportedSettings,
     ) -> Vec<String> {
-        let mut statements = self.removal_statements(waiters, lacks);
+        let mut statements = self.removal_statements(waiters, unsupported);
         let overtaken = self.shared.forget(waiters);
         if !overtaken.is_empty() {
             statements.insert(0, statements::mark_presumed_dead_sql(&overtaken));
@@ -246,8 +250,9 @@ impl MysqlQueue {
     ) -> (Packet, LookHandles) {
         let Waiter { key, id, .. } = waiter;
         let position = &self.position;
-        let sleep_for =
-            |duration| statements::sleep_sql(key, id, &position.target, duration, client.lacks);
+        let sleep_for = |duration| {
+            statements::sleep_sql(key, id, &position.target, duration, client.unsupported)
+        };
         let sleeps = parts.uses_locks && duration.as_secs() > 0;
 
         let mut packet = Packet::default();
@@ -268,7 +273,7 @@ impl MysqlQueue {
         let checks_room = (parts.renews || position.is_server_crowded) && !position.is_far_back;
         let connected = checks_room.then(|| packet.push(SHOW_CONNECTIONS));
         let select = packet.push(if parts.reads_queue {
-            statements::select_key_and_queue_sql(key, parts.uses_locks, client.lacks)
+            statements::select_key_and_queue_sql(key, parts.uses_locks, client.unsupported)
         } else {
             ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([key]))
         });

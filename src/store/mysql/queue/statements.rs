@@ -32,7 +32,7 @@ pub(super) fn sleep_sql(
     waiter: &Owner,
     target: &SleepTarget,
     duration: Duration,
-    lacks: UnsupportedSettings,
+    unsupported: UnsupportedSettings,
 ) -> String {
     let queue_lock = queue_lock_name(key);
     let own_lock = waiter_lock_name(waiter);
@@ -56,21 +56,23 @@ pub(super) fn sleep_sql(
         calls.push(format!("IF({has_own_lock},{on_target},{on_own_lock})"));
     }
 
-    let calls = calls.iter().map(|call| if_user_locks_work_sql(call, lacks));
+    let calls = calls
+        .iter()
+        .map(|call| if_user_locks_work_sql(call, unsupported));
     format!("SELECT {}", join(calls, ", "))
 }
 
 /// Returns an expression that is `call` where waiters can sleep on user-level locks, and else null.
 /// Those of a Galera node are local to it, and TiDB's `IS_USED_LOCK` waits a second for each lock
 /// of another session.
-fn if_user_locks_work_sql(call: &str, lacks: UnsupportedSettings) -> String {
+fn if_user_locks_work_sql(call: &str, unsupported: UnsupportedSettings) -> String {
     // TiDB evaluates a constant call even in the branch of an `IF` that is not taken.
-    if lacks.user_locks {
+    if unsupported.user_locks {
         return "NULL".to_owned();
     }
 
     // A proxy greets with a version of its own, so the server has to check too.
-    let call = unless_galera_sql(call, lacks);
+    let call = unless_galera_sql(call, unsupported);
     format!("IF(@@version LIKE '%-TiDB-%',NULL,{call})")
 }
 
@@ -99,28 +101,28 @@ fn take_and_release_lock_sql(name: &str, seconds: u64) -> String {
 /// Takes the queue lock if it is free.
 pub(in crate::store::mysql) fn take_queue_lock_sql(
     key: &Key,
-    lacks: UnsupportedSettings,
+    unsupported: UnsupportedSettings,
 ) -> String {
     let lock = take_lock_unless_held_sql(&queue_lock_name(key), 0);
-    format!("DO {}", if_user_locks_work_sql(&lock, lacks))
+    format!("DO {}", if_user_locks_work_sql(&lock, unsupported))
 }
 
 /// Passes the queue lock to the next waiter.
 pub(in crate::store::mysql) fn pass_queue_lock_sql(
     key: &Key,
-    lacks: UnsupportedSettings,
+    unsupported: UnsupportedSettings,
 ) -> String {
-    release_lock_sql(&queue_lock_name(key), lacks)
+    release_lock_sql(&queue_lock_name(key), unsupported)
 }
 
 /// Wakes those who sleep on a waiter's lock.
-pub(super) fn release_waiter_lock_sql(waiter: &Owner, lacks: UnsupportedSettings) -> String {
-    release_lock_sql(&waiter_lock_name(waiter), lacks)
+pub(super) fn release_waiter_lock_sql(waiter: &Owner, unsupported: UnsupportedSettings) -> String {
+    release_lock_sql(&waiter_lock_name(waiter), unsupported)
 }
 
-fn release_lock_sql(name: &str, lacks: UnsupportedSettings) -> String {
+fn release_lock_sql(name: &str, unsupported: UnsupportedSettings) -> String {
     let unlock = format!("RELEASE_LOCK({name})");
-    format!("DO {}", if_user_locks_work_sql(&unlock, lacks))
+    format!("DO {}", if_user_locks_work_sql(&unlock, unsupported))
 }
 
 fn queue_lock_name(key: &Key) -> String {
@@ -169,14 +171,14 @@ pub(super) struct KeyAndQueue {
 pub(super) fn select_key_and_queue_sql(
     key: &Key,
     checks_locks: bool,
-    lacks: UnsupportedSettings,
+    unsupported: UnsupportedSettings,
 ) -> String {
     let rows = ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([key]));
     let is_waiting = SQL.is_waiting_sql(Some(key));
     let clock = SQL.clock;
     let session = if checks_locks {
         let name = format!("CONCAT('{WAITER_LOCK}',waiter_id)");
-        if_user_locks_work_sql(&format!("IS_USED_LOCK({name})"), lacks)
+        if_user_locks_work_sql(&format!("IS_USED_LOCK({name})"), unsupported)
     } else {
         "NULL".to_owned()
     };

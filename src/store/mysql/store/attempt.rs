@@ -95,13 +95,13 @@ impl MysqlStore {
             &SQL.matches_keys_sql([key]),
         ));
         let is_reliable = if self.client.has_reliable_transactions.is_none() {
-            let is_not_galera = unless_galera_sql("1", self.client.lacks);
+            let is_not_galera = unless_galera_sql("1", self.client.unsupported);
             Some(packet.push(format!("SELECT {is_not_galera}")))
         } else {
             None
         };
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
-            packet.push(queue::take_queue_lock_sql(key, self.client.lacks));
+            packet.push(queue::take_queue_lock_sql(key, self.client.unsupported));
         }
 
         let handles = AttemptHandles {
@@ -235,7 +235,7 @@ impl MysqlStore {
             // A Galera node may refuse the first query after a commit, and the commit itself may
             // not have taken effect.
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
-            Ok(_) if self.client.lacks.group == GroupMembership::Member => {
+            Ok(_) if self.client.unsupported.group == GroupMembership::Member => {
                 self.latest_holders(&request.key).map_err(|error| {
                     let text = format!(
                         "{error}; this Group Replication member may be behind the \
@@ -256,7 +256,7 @@ impl MysqlStore {
 
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
-        if self.client.lacks.group == GroupMembership::Member {
+        if self.client.unsupported.group == GroupMembership::Member {
             // The member may have been lagging when the attempt read the key's rows.
             self.state.decision.forget_rows();
         }

@@ -104,7 +104,7 @@ impl MysqlStore {
         let leaves_queue = grant.slot != INTENT_SLOT;
         let mut cleaned_up = rows;
         if leaves_queue {
-            for statement in self.queue.own_removal_statements(self.client.lacks) {
+            for statement in self.queue.own_removal_statements(self.client.unsupported) {
                 cleaned_up = packet.push(statement);
             }
         }
@@ -196,9 +196,9 @@ impl Locks for MysqlStore {
         let mut packet = vec![SQL.delete_locks_sql(&SQL.matches_owners_sql(key, owners))];
         let passes_queue_lock = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
         if passes_queue_lock {
-            packet.push(pass_queue_lock_sql(key, self.client.lacks));
+            packet.push(pass_queue_lock_sql(key, self.client.unsupported));
         }
-        packet.extend(self.queue.leave_statements(owners, self.client.lacks));
+        packet.extend(self.queue.leave_statements(owners, self.client.unsupported));
 
         self.client.exchange_all(&packet)?;
         self.queue.note_left_queue();

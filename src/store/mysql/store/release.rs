@@ -160,11 +160,14 @@ impl MysqlStore {
         let commit = is_transaction.then(|| packet.push(COMMIT));
 
         if self.queue.keeps_queue_lock() {
-            packet.push(queue::pass_queue_lock_sql(&grant.key, self.client.lacks));
+            packet.push(queue::pass_queue_lock_sql(
+                &grant.key,
+                self.client.unsupported,
+            ));
         }
         // A client that returns a lease that it must not use continues to wait.
         if end != End::Dropped {
-            packet.extend(self.queue.own_removal_statements(self.client.lacks));
+            packet.extend(self.queue.own_removal_statements(self.client.unsupported));
         }
 
         let mut entries_to_trim = Vec::new();
