@@ -82,19 +82,65 @@ fn each_page_that_a_man_page_or_a_release_names_is_there() {
     }
 }
 
-/// Returns the lines of the Rust files below a folder, without those that are comments.
-fn code_in(folder: &Path) -> Vec<String> {
-    let mut lines = Vec::new();
+/// Returns the Rust files below a folder, each with its text.
+fn sources_in(folder: &Path) -> Vec<(PathBuf, String)> {
+    let mut sources = Vec::new();
     for path in files_in(folder) {
         if path.is_dir() {
-            lines.extend(code_in(&path));
+            sources.extend(sources_in(&path));
         } else if path.extension().is_some_and(|end| end == "rs") {
-            let text = fs::read_to_string(path).expect("text");
-            let code = text.lines().filter(|it| !it.trim_start().starts_with("//"));
-            lines.extend(code.map(str::to_owned));
+            let text = fs::read_to_string(&path).expect("text");
+            sources.push((path, text));
         }
     }
-    lines
+    sources
+}
+
+/// Returns the lines of the Rust files below a folder, without those that are comments.
+fn code_in(folder: &Path) -> Vec<String> {
+    sources_in(folder)
+        .iter()
+        .flat_map(|(_, text)| text.lines())
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Returns the words that name a page, such as `docs/alerts.md#warnings`, `alerts.md` or `dblock-run(1)`.
+fn pointers_in(text: &str) -> impl Iterator<Item = &str> {
+    let is_man_page = |word: &str| word.starts_with("dblock") && word.contains("(1");
+    text.split_whitespace()
+        .map(|word| word.trim_matches(['(', ')', '`', '"', ':', ';', ',', '.']))
+        .filter(move |word| word.contains(".md") || is_man_page(word))
+}
+
+fn leads_to_a_heading(pointer: &str) -> bool {
+    let Some((file, anchor)) = pointer.split_once('#') else {
+        return false;
+    };
+    let page = root().join(file);
+    page.is_file() && has_anchor(&page, anchor)
+}
+
+/// The oracle of the fleet justifies its exceptions with limits that the manual states.
+#[test]
+fn each_pointer_of_the_simulation_leads_to_a_page_and_a_heading() {
+    let mut count = 0;
+    let mut broken = Vec::new();
+    for (source, text) in sources_in(&root().join("src/simulation")) {
+        for pointer in pointers_in(&text) {
+            count += 1;
+            if !leads_to_a_heading(pointer) {
+                broken.push(format!("{} points to {pointer}", source.display()));
+            }
+        }
+    }
+
+    assert!(
+        broken.is_empty(),
+        "expected docs/PAGE.md#heading: {broken:#?}"
+    );
+    assert!(count >= 100, "found only {count} pointers");
 }
 
 /// The reader of an alert has no clone, so a bare `docs/tasks.md` leads nowhere.

@@ -1,5 +1,5 @@
 //! Days of a fleet in which features meet. dblock's own commands run on simulated hosts, and are judged
-//! by what really happened. docs/development/testing.md has the six rules.
+//! by what really happened. docs/development/testing.md#the-fleet has the six rules.
 //!
 //! | file | contents |
 //! |---|---|

@@ -175,9 +175,8 @@ impl Story {
             || self.style.by_host != ByHost::Nothing
     }
 
-    /// dblock-run(1): "If the clock of a host is far ahead, a deployment that reaches it first can also be
-    /// suspected." That host asks for the due time before, so its new command meets the old one at two due
-    /// times.
+    /// docs/reference/run.md#limits: a deployment may raise a suspicion if it first reaches a host whose clock is
+    /// far ahead. That host asks for the due time before, so its new command meets the old one at two due times.
     fn is_deployed_first_on_fast_clock(&self) -> bool {
         let has_new_command = |start: &Start| start.at > start.line.deployed;
         let is_first = |start: &Start| has_new_command(start) && start.line.clock > MINUTE;

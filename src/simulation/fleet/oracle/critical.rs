@@ -56,7 +56,8 @@ fn unrepaired_failure(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
 /// Returns why the job has to be critical at a moment.
 fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     let period = truth.job.period;
-    // dblock-run(1): "until any run of the key succeeds". An interval counts from the end of that run.
+    // docs/reference/run.md#overdue-jobs-and-missed-runs: any success under the key ends the alarm. An
+    // interval counts from the end of that run.
     let is_open = |due: &&&DueTime| {
         let from = if truth.job.is_interval || due.follows_edit {
             due.at - period
@@ -80,30 +81,32 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             .fold(due.at + due.grace + MINUTE, i64::max)
     };
     let is_excused = |due: &DueTime| {
-        // dblock-alert(1): "The due times that the job misses because of the block do not count as trouble."
+        // docs/reference/alert.md#what-is-left-out: due times that are missed because of
+        // maintenance are not a problem.
         truth.has_maintenance_in(since(due)..due.at + truth.job.delay + MINUTE)
             || truth.has_maintenance_in(now..now)
-            // dblock-alert(1): after an outage, a job "gets time to recover: until its next due time and
-            // grace, if that is within an hour, or else an hour if its hosts may still be waiting".
+            // docs/reference/alert.md#known-causes: after an outage, a job has time to recover. That lasts
+            // until its next due time and grace if it is due within an hour, or else for an hour if its hosts
+            // may still be waiting.
             || truth.has_outage_in(now - HOUR - due.grace.min(HOUR) - 10 * MINUTE..now)
-            // dblock-alert(1): "A host that was off at the end of an outage cannot know when the store came
-            // back. It counts a job's time to recover from its own store-up."
+            // docs/reference/alert.md#limits: a host that was off when an outage ended counts the time to
+            // recover from its own `store-up`.
             || have_all_sent_store_up_in(truth, now - HOUR - due.grace.min(HOUR)..now)
-            // dblock-alert(1): after a restore, it "becomes critical if the job then fails, or misses its
-            // next due time".
+            // docs/reference/alert.md#known-causes: after a restore, a job is critical only once it fails or
+            // misses its next due time.
             || truth.has_restore_in(due.at - MINUTE..now)
-            // dblock-alert(1): "A store does not show when it was restored. So the next due time after a
-            // restore counts from the first dblock alert that finds the success lost."
+            // docs/reference/alert.md#limits: the next due time after a restore is the first one after
+            // `dblock alert` has noticed the lost success.
             || (truth.notices_restore_in(since(due) - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
-            // alerts.md: a MISMATCH is a warning until the job "has missed two due times in a row".
+            // docs/alerts.md#warnings: a MISMATCH is a warning until two due times in a row are missed.
             || (has_mismatch(truth, now) && (now <= due.next + due.grace + MINUTE || truth.run_at(now).is_some()))
-            // dblock-alert(1): if no host has started it "and the next one is at most five minutes later", it
-            // is reported "only when that one and the same grace have passed too".
+            // docs/reference/alert.md#what-is-left-out: if no host has started a job that is due again within
+            // five minutes, the alert waits for that due time and the same grace.
             || (due.next - due.at <= 5 * MINUTE && !truth.has_begun(due, now) && now <= due.next + due.grace + MINUTE)
-            // schedules.md: the store goes by the old times until you "let the store know".
+            // docs/schedules.md#when-a-job-is-overdue: the store expects a job at its old times until it is
+            // told of the new ones.
             || (truth.has_undeclared_edit(now) && !truth.has_begun(due, now))
-            // jobs.md: a declaration "records the new schedule in the store, so the job does not become
-            // overdue at its old time".
+            // docs/jobs.md#change-a-jobs-time: once the new times are declared, the old ones raise no alert.
             || truth.has_edit_in(due.at..(now + 1).min(overdue_at(due)))
     };
     overdue.find(|due| !is_excused(due))?;
@@ -122,8 +125,8 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     }
 }
 
-/// alerts.md: STUCK is only a warning "while the run is within its grace". After a restore, the due times before
-/// that run do not shorten its grace, because the store may have lost their successes.
+/// docs/alerts.md#warnings: STUCK is only a warning within the job's grace. After a restore, the due times
+/// before that run do not shorten its grace, because the store may have lost their successes.
 fn is_first_run_after_restore_and_in_grace(truth: &Truth<'_>, run: &Run, now: i64) -> bool {
     let last_success = truth.successes().rfind(|it| it.life.end <= now);
     let due = truth.dues.iter().find(|due| due.at == run.due);
@@ -162,8 +165,8 @@ fn has_mismatch(truth: &Truth<'_>, now: i64) -> bool {
 /// Returns what is wrong with a critical notification, if it has no grounds.
 fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static str> {
     let now = page.at;
-    // dblock-alert(1): a job that fails on and off still gets its "daily reminder", until it has been healthy
-    // for "at most 12" hours. That counts from the first look after a run.
+    // docs/reference/alert.md#what-is-left-out: a job that fails on and off keeps its daily reminder until it
+    // has stayed healthy for up to 12 hours. That counts from the first look after a run.
     let was_troubled_lately = |run: &&Run| {
         let mut looks = truth.log.rounds.iter().map(|round| round.at);
         let look = looks.find(|at| *at >= run.life.end);
@@ -175,7 +178,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
             && (!is_known_success(run) || is_broken(truth, &before_end))
     };
     let is_reminder = page.event == "reminder" && truth.runs.iter().any(was_troubled_lately);
-    // alerts.md: "A block without --for is a problem", whatever has made the job overdue.
+    // docs/reference/alert.md#what-is-left-out: a block without --for is a problem.
+    // docs/reference/status.md#diagnoses: a blocked job is BLOCKED, whatever has made it overdue.
     let is_blocked_without_end = page.is("BLOCKED")
         && (truth.has_restore_in(truth.scenario.begin..now)
             || truth.has_open_due_time(now)
@@ -186,7 +190,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
         .any(|it| page.is(it));
     if is_reminder
         || truth.is_removed_but_expected(now)
-        // jobs.md: a job that you move "becomes overdue too, unless you let the store know".
+        // docs/schedules.md#when-a-job-is-overdue: a job that was moved is still expected at its old times,
+        // until the store is told.
         || (says_overdue && truth.has_undeclared_edit(now))
         || is_blocked_without_end
         || is_broken(truth, page)
@@ -195,7 +200,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
     {
         return None;
     }
-    // alerts.md: "A host without the file, such as a new one, reports each job as it finds it."
+    // docs/reference/alert.md#known-causes: a host without its file, such as a new one, knows of no restore,
+    // and reports each job's problem by itself.
     if let Some(restore) = truth.log.restores.iter().rfind(|it| it.end <= now) {
         let mut successes = truth.successes();
         let lost = successes.rfind(|run| truth.is_forgotten(run.life.end, now));
@@ -228,7 +234,7 @@ fn has_failed(truth: &Truth<'_>, now: i64) -> bool {
             .commands("resolve")
             .any(|it| (run.life.end..now).contains(&it.at) && !truth.is_forgotten(it.at, now))
     };
-    // dblock-alert(1): another host gets a minute to run a job that one could not start.
+    // docs/reference/alert.md#what-is-left-out: another host gets a minute to run a job that one could not start.
     let may_be_taken_over =
         |run: &Run| run.end == SimulatedRunState::NotExecuted && now - run.life.end < MINUTE;
     truth
@@ -240,19 +246,19 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
     let Some(run) = truth.run_at(page.at) else {
         return false;
     };
-    // alerts.md: STUCK is only a warning "while the run is within its grace". upgrading-older.md: 0.2.2 "still
-    // sends STUCK and FAILING as critical".
+    // docs/alerts.md#warnings: STUCK is only a warning within the job's grace.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 sends it as critical even then.
     let is_past_grace =
         |due: &&DueTime| due.at <= run.life.start && truth.is_past_grace(due, page.at);
     let mut dues = truth
         .dues
         .iter()
         .filter(|due| due.next > run.life.start || !truth.is_dealt_with_in(due.at..page.at));
-    // dblock-retire(1): "A run in progress keeps its lease". Its grace has gone with the schedule.
+    // docs/reference/retire.md#effect: a run in progress keeps its lease. Its grace has gone with the schedule.
     let has_no_grace = run.by != Starter::Cron || truth.removed_at() < page.at;
     let is_late = dues.any(is_past_grace)
         || has_no_grace
-        // alerts.md: the severity of a reminder is the "same as the problem".
+        // docs/alerts.md#what-dblock-reports: a reminder has the severity of its problem.
         || truth.open_incident(page.at - 1) == Some(Severity::Critical)
         || truth.has_undeclared_edit(page.at)
         || has_interval_passed(truth, page.at)
@@ -267,7 +273,8 @@ fn is_slow(truth: &Truth<'_>, run: &Run, now: i64) -> bool {
             || it.by != Starter::OtherCommand
             || it.life.end - it.life.start > MINUTE
     };
-    // dblock-status(1): "The last 20 successes count as recent, and so do all those of the last eight days."
+    // docs/reference/status.md#diagnoses: a success is recent if it is among the last 20, or less
+    // than eight days old.
     let is_recent = |age: usize, it: &Run| {
         it.is_recorded
             && is_kept(it)
@@ -295,7 +302,8 @@ fn is_overdue(truth: &Truth<'_>, page: &Notification) -> bool {
         .filter(|due| truth.is_past_grace(due, now))
         .filter(is_open);
     let is_excused = |due: &DueTime| {
-        // alerts.md: a block with --for gives "info at the beginning and at the end".
+        // docs/alerts.md#what-keeps-it-quiet: a job that is overdue because of a block with --for
+        // gets only `info`.
         let is_maintenance = !truth.has_begun(due, now)
             && truth.blocks.iter().any(|it| {
                 it.is_announced
@@ -303,7 +311,7 @@ fn is_overdue(truth: &Truth<'_>, page: &Notification) -> bool {
                     && !truth.is_forgotten(it.life.start, now)
                     && it.life.end > now.min(due.at + period / 2)
             });
-        // dblock-status(1): a job is LATE "because its run began late".
+        // docs/reference/status.md#diagnoses: a job whose run began late may be LATE.
         let is_under_way = truth.run_at(now).is_some_and(|run| {
             run.by != Starter::OtherCommand && run.life.start < due.at + due.grace.min(period / 2)
         });

@@ -99,9 +99,9 @@ fn check_one_job_is_not_called_two(story: &Story, record: &StoryRecord) -> Resul
         return Ok(());
     }
     let mut notices = mail(record).chain(diagnoses(record));
-    // dblock-run(1): "If cron starts a job several times for each due time, a command that changes between them
-    // can look like two jobs for a few due times." The store does not record whether it was the same host the
-    // next time.
+    // docs/reference/run.md#limits: if cron starts a job several times for each due time and its command
+    // changes in between, it can pass for two jobs for a few due times. The store does not record whether it
+    // was the same host the next time.
     let follows_change = |at: i64| {
         story.mistake == Some(Mistake::FieldsMoreOften)
             && story.may_change_command_in(at - 4 * story.period..at)
@@ -182,16 +182,17 @@ fn is_explained(
                 record.gaps.iter().any(is_in_gap) && explanations.iter().any(was_shown);
             was_overdue || was_missed
         }
-        // dblock-run(1): "A host is on time up to --grace after the due time, or after the host that ran the job."
-        // Such a start names no cause. The due time that it was meant for then has to be an alarm.
+        // docs/reference/run.md#late-starts-and-mismatches: a start is on time within the grace after the due
+        // time, or after the start that ran the job. Such a start names no cause. The due time that it was
+        // meant for then has to be an alarm.
         Some(Mistake::SchedulerInAnotherZone) => {
             let was_overdue = || alarms(record).any(|alarm| (due..due + DAY).contains(&alarm.at));
             is_named_in_time()
                 || (explanations.iter().any(|notice| notice.at < due) && was_overdue())
         }
-        // dblock-run(1): it may take "some days longer to notice two jobs under one key" if "the name of one of
-        // the hosts is a word of the command". The same two commands have to come at two due times in a row,
-        // and a host's own name makes its command another one.
+        // docs/reference/run.md#limits: two jobs under one key may be noticed days later if the command has a
+        // host's name in it. The same two commands have to come at two due times in a row, and a host's own
+        // name makes its command another one.
         Some(Mistake::OtherProgramSharesTheKey) if story.has_host_name_in_commands() => {
             explanations
                 .iter()
@@ -203,9 +204,8 @@ fn is_explained(
 
 /// Returns when two jobs have to be suspected at the latest.
 ///
-/// dblock-run(1): "If the name of one of the hosts is a word of the command, or a deployment changes the
-/// command, it may take dblock some days longer to notice two jobs under one key." The time to notice begins
-/// anew when the commands change.
+/// docs/reference/run.md#limits: noticing them may take days longer if the command has a host's name in it,
+/// or if a deployment changes it. The time to notice begins anew when the commands change.
 fn latest_suspicion(story: &Story) -> i64 {
     if story.has_host_name_in_commands() {
         return story.trouble.end;
@@ -240,8 +240,8 @@ fn check_suspicion(story: &Story, record: &StoryRecord) -> Result<(), Violation>
             "a check",
         ));
     }
-    // dblock-run(1): it is mentioned "again if the difference goes away and comes back with other commands, or if
-    // a further command appears after the first week".
+    // docs/reference/run.md#limits: a suspicion is reported again if the difference returns with other
+    // commands, or if a further command appears after the first week.
     let has_news = |first: Warning<'_>, second: Warning<'_>| {
         let has_further_command =
             second.at - first.at > 7 * DAY && second.text.contains("different commands");

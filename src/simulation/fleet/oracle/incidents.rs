@@ -39,8 +39,8 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     }
 }
 
-/// dblock-alert(1): "a message may come twice" if a delivery or its record fails. A restored store "has
-/// also forgotten the troubles that were reported since its backup".
+/// docs/reference/alert.md#recipients: a message may be repeated if its delivery or the record of it fails.
+/// docs/reference/alert.md#known-causes: a restored store has forgotten what was reported since its backup.
 fn may_be_repeated(truth: &Truth<'_>, first: &Notification, second: &Notification) -> bool {
     let span = first.at..second.at;
     truth
@@ -68,13 +68,13 @@ fn fault_of_end(
         let is_repeated = previous.is_some_and(|it| may_be_repeated(truth, it, end));
         return (!is_repeated).then_some("a recovery without a beginning");
     };
-    // dblock-alert(1): "If the trouble is already over by then, you get it as a warning, together with the
-    // recovery." A MISMATCH ends when the hosts agree again.
+    // docs/reference/alert.md#recipients: trouble that is over before it could be delivered comes as a
+    // warning, together with its recovery. A MISMATCH ends when the hosts agree again.
     let is_of_job = beginning.at < end.at && !previous.is_some_and(|it| it.is("MISMATCH"));
     let is_known = |run: &&&Run| !truth.is_forgotten(run.life.end, end.at);
     let mut ended = truth.runs.iter().filter(|run| run.life.end <= end.at);
-    // dblock-alert(1): a job also recovers if it "no longer needs attention for another reason". The trouble
-    // may have been that of another command.
+    // docs/reference/alert.md#events: a job also recovers without a success, if it needs no more attention.
+    // The trouble may have been that of another command.
     let was_other_command = ended
         .clone()
         .next_back()
@@ -84,7 +84,7 @@ fn fault_of_end(
         .rfind(|run| run.by != Starter::OtherCommand)
         .filter(is_known);
     let has_failed = last_run.is_some_and(|run| {
-        // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends", if it can.
+        // docs/reference/retire.md#effect: a run in progress still records its end, if it can.
         let since = if run.is_recorded {
             run.life.end
         } else {
@@ -101,7 +101,8 @@ fn fault_of_end(
     }
     let has_success =
         truth.is_dealt_with_in(beginning.at..end.at) || truth.has_restore_in(beginning.at..end.at);
-    // jobs.md: a job that you move "becomes overdue too, unless you let the store know". A declaration or a start ends that.
+    // docs/schedules.md#when-a-job-is-overdue: a job that was moved is still expected at its old times, until
+    // the store is told. A declaration or a start ends that.
     let edits = truth
         .edits()
         .filter(|at| (beginning.at..end.at).contains(at))
@@ -165,7 +166,8 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
     let Some(success) = truth.successes().find(|run| run.life.end > troubled_until) else {
         return false;
     };
-    // dblock-alert(1): a job that fails on and off has to stay healthy for "at least 3 hours and at most 12".
+    // docs/reference/alert.md#what-is-left-out: a job that fails on and off has to stay healthy for
+    // 3 to 12 hours.
     let is_flapping = truth.had_trouble_shortly_before(last.at)
         || truth.runs.iter().any(|run| {
             run.end != SimulatedRunState::Succeeded
@@ -176,7 +178,8 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
     } else {
         3 * HOUR + 10 * MINUTE
     };
-    // operating.md: after a restore, "Close by hand those that stay open." A MISMATCH lasts while its cause does.
+    // docs/operating.md#after-a-restore: some incidents have to be closed by hand. A MISMATCH lasts
+    // while its cause does.
     let may_stay = truth.has_restore_in(beginning.at..last_round)
         || truth.clock_error(last_round) > 0
         || truth.is_removed_but_expected(last_round);
@@ -191,7 +194,8 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
 
 pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     for host in 0..scenario.hosts.len() {
-        // alerts.md: "Resolve a store-down incident by hand if its host is gone or has a new store URL."
+        // docs/alerts.md#when-the-entry-or-a-host-changes: a `store-down` stays open if its host is gone, or
+        // has a new URL for the store.
         let has_forgotten = |from: i64, to: i64| {
             log.downtimes
                 .iter()
@@ -233,7 +237,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Viola
     }
     let is_page = |it: &&Notification| it.key.is_none() && it.severity == Severity::Critical;
     for page in log.notifications.iter().filter(is_page) {
-        // dblock-alert(1): "The store has been unavailable for a minute".
+        // docs/reference/alert.md#events: `store-down` is sent only once an outage has lasted a minute.
         let is_down = |at: i64| log.outages_of(page.host).any(|outage| outage.contains(&at));
         if !is_down(page.at + MINUTE) {
             violations.add((3, "a short outage is critical"), page.at, &page.summary);

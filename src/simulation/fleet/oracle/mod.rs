@@ -1,7 +1,8 @@
-//! Judges a log by the six rules of docs/development/testing.md. It uses nothing of dblock's own code.
+//! Judges a log by the six rules of docs/development/testing.md#the-fleet. It uses nothing of dblock's own code.
 //!
-//! Each exception names the page of the manual that states the limit, and quotes it. If the manual has
-//! no such sentence, the comment begins with "Not in the manual:".
+//! An exception for a documented limit points to the heading that states it, and gives the limit in its own
+//! words. tests/integration/manual.rs checks that the heading exists. If the manual does not state a limit,
+//! the comment begins with "Not in the manual:".
 //!
 //! | file | rule |
 //! |---|---|

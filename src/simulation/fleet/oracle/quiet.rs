@@ -63,7 +63,8 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
     let life = start.life.start - MINUTE..start.life.end;
     // In a script, whatever holds up one step makes the later ones late.
     let is_affected = |job: usize| job == truth.number || truth.scenario.is_script;
-    // dblock-run(1): after a late run of an interval, dblock "skips the job until half an interval has passed".
+    // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped for
+    // half an interval, even if that run was late.
     let since = if truth.scenario.is_script && truth.job.is_interval {
         start.due - truth.job.period / 2..start.life.end
     } else if truth.scenario.is_script {
@@ -82,7 +83,8 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
                 && run.is_recorded
                 && run.life.end - run.life.start <= 2 * truth.job.length
                 && run.by == start.by;
-            // dblock-run(1): "Two lines share one run" if their times are close, as after an edit.
+            // docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are
+            // close, as after an edit.
             let is_shared = run.due != start.due
                 && (start.due - run.due).abs() < truth.job.period / 2
                 && !is_known_success(run);
@@ -160,8 +162,8 @@ fn check_notifications(truth: &Truth<'_>, violations: &mut Violations) {
             &first.summary,
         );
     }
-    // alerts.md: for a job that fails on and off, "The first failure and the first recovery. What follows is
-    // one long problem".
+    // docs/alerts.md#what-keeps-it-quiet: after its second failure, a job that fails on and off
+    // counts as one long problem.
     let mut messages = Vec::from_iter(sent.iter().map(|it| it.at));
     messages.dedup();
     let causes = truth.scenario.events.len()
@@ -182,7 +184,8 @@ fn check_notifications(truth: &Truth<'_>, violations: &mut Violations) {
             &truth.job.key,
         );
     }
-    // alerts.md: a block with --for gives "info at the beginning and at the end".
+    // docs/alerts.md#what-keeps-it-quiet: a block with --for gives `info` when the job becomes overdue, and
+    // when that ends.
     if let ([block], [_]) = (&truth.blocks[..], &truth.scenario.events[..])
         && block.is_announced
         && truth.commands("force-release").next().is_none()

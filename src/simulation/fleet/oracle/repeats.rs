@@ -7,7 +7,8 @@ use crate::simulation::fleet::scheduler::SECOND;
 
 pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for (place, run) in truth.runs.iter().enumerate() {
-        // jobs.md: "--trigger manual" overrides the limits. Rule 5 judges the advice that has it.
+        // docs/schedules.md#run-a-job-by-hand: `--trigger manual` overrides the limits. Rule 5 judges the
+        // advice that has it.
         if matches!(run.by, Starter::Cron | Starter::Terminal)
             && let Some(kind) = fault(truth, run, &truth.runs[..place])
         {
@@ -18,8 +19,9 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
 
 fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> {
     let (job, now) = (truth.job, run.life.start);
-    // operating.md: after a restore, "a host that starts it again runs it again, even with --at-most-once".
-    // jobs.md: if "The command cannot be executed", it "runs again".
+    // docs/operating.md#after-a-restore: a run that the store has forgotten may be repeated, even under
+    // --at-most-once.
+    // docs/jobs.md#a-job-that-must-not-run-twice: a command that could not be executed is always tried again.
     let counts = |it: &&&Run| {
         it.due == run.due
             && it.by != Starter::OtherCommand
@@ -31,25 +33,26 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     if job.at_most_once && !earlier.is_empty() {
         return Some("a second start under --at-most-once");
     }
-    // schedules.md: "A wrong clock may cause one extra run."
+    // docs/troubleshooting.md#the-clock-on-host-is-ahead-of-the-stores-clock-or-behind-it: a wrong clock may
+    // cost one extra run.
     if truth.clock_error(now) > 0 && truth.removed_at() >= now {
         let successes = earlier
             .iter()
             .filter(|it| is_known_success(it) && it.by == Starter::Cron);
         return (successes.count() > 1).then_some("a wrong clock causes several extra runs");
     }
-    // dblock-retire(1): the store forgets the job.
-    // schedules.md: with an interval, "the due time is when the host started the job".
+    // docs/reference/retire.md#dblock-retire: the next run of a retired job starts afresh.
+    // docs/schedules.md#which-day-a-run-is-for: with an interval, a run is due when it is started.
     let is_own_due_time =
         job.is_interval && (run.by == Starter::Terminal || truth.is_held_up_by_script(run));
     if truth.removed_at() < now || is_own_due_time {
         return None;
     }
-    // schedules.md: "If the store is unreachable from the end of the job until its lease expires, dblock
-    // cannot record the success. The job then runs again."
-    // dblock-force-release(1): it removes at once the "keys that --at-least, --once-per or --lock-delay keep
-    // unavailable". The success of an interval job is such a key. dblock-run(1): after a run without --every,
-    // "With an interval, the success before it no longer makes hosts skip the job."
+    // docs/reference/run.md#interrupted-runs: a job runs again if the store was down for too long
+    // to record its success.
+    // docs/reference/force-release.md#how-it-works: a key that is only being kept unavailable is freed at
+    // once. The success of an interval job is such a key.
+    // docs/reference/run.md#running-a-job-by-hand: a run without --every clears that success too.
     let is_released = |it: &Run| {
         let its_runs = before.iter().filter(|it| it.by == Starter::OtherCommand);
         let releases = truth.commands("force-release").map(|command| command.at);
@@ -69,7 +72,8 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     {
         return Some("a run begins later than --wait allows");
     }
-    // upgrading-older.md: 0.2.2 "still runs a job with an interval" that was resolved.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 runs a job with an interval
+    // although it was resolved.
     let ignores_resolution = job.is_interval && truth.is_oldest_version(run.host);
     let due = truth.dues.iter().find(|due| due.at == run.due)?;
     // A resolution does nothing to a due time that has had its success.
@@ -84,14 +88,15 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     {
         return Some("a run after its due time was resolved");
     }
-    // schedules.md: "--tries does not limit you" in a terminal.
+    // docs/schedules.md#run-a-job-by-hand: a run in a terminal ignores --tries.
     let tries = usize::from(job.tries.filter(|_| run.by == Starter::Cron)?);
     let by_cron = || earlier.iter().filter(|it| it.by == Starter::Cron);
     let failures = by_cron()
         .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)
         .count();
-    // jobs.md: "Only the first interruption of a due time is free". upgrading-older.md: before 0.2.3, "only further
-    // crashes use up tries".
+    // docs/reference/run.md#interrupted-runs: only the first interruption of a due time costs no try.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: on 0.2.2, crashes use up tries only
+    // after a first one.
     let has_old_host =
         by_cron().any(|it| truth.is_oldest_version(it.host)) || truth.is_oldest_version(run.host);
     (failures >= tries || (by_cron().count() > tries && !has_old_host))

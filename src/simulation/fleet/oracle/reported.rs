@@ -17,7 +17,8 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
             .runs
             .iter()
             .any(|run| run.end == SimulatedRunState::Running && run.life.start < due.next);
-        // dblock-retire(1): "Retiring a key silences its alert." After an outage, that may take an hour to come.
+        // docs/reference/retire.md#effect: the missed due times of a retired job are no longer reported.
+        // After an outage, the report may take an hour to come.
         let reported_by = truth.next_round(truth.next_round(due.next + due.grace) + HOUR);
         let is_retired = truth.removed_at() < reported_by.min(truth.scenario.end);
         if has_success
@@ -41,13 +42,12 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
 }
 
 fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
-    // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
-    // failure only if no run succeeds within that grace."
-    // dblock-alert(1): "A run that was due within the grace counts even if it succeeds later". The store keeps
-    // no beginnings of earlier runs.
+    // docs/reference/alert.md#what-is-left-out: with a grace of at least two periods, a failure is reported
+    // only if no run succeeds within it. A run that was due within the grace counts, even if it ends later.
+    // The store keeps no beginnings of earlier runs.
     let end_of_grace = due.at + due.grace + MINUTE;
-    // jobs.md: after a declaration, "the job does not become overdue at its old time". The grace of a failed
-    // run then counts from the nearest new time.
+    // docs/jobs.md#change-a-jobs-time: once the new times are declared, the old ones raise no alert. The
+    // grace of a failed run then counts from the nearest new time.
     let is_moved = truth.has_edit_in(due.at..end_of_grace)
         && (truth.commands("crontab")).any(|it| (due.at..end_of_grace).contains(&it.at));
     let within_grace = due.at..end_of_grace + if is_moved { truth.job.period / 2 } else { 0 };
@@ -59,25 +59,27 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violat
     {
         return;
     }
-    // jobs.md: after a declaration, "the job does not become overdue at its old time". dblock-run(1): "once an
-    // edited line has run, its old times raise no alarm".
+    // docs/jobs.md#change-a-jobs-time: once the new times are declared, the old ones raise no alert.
+    // docs/reference/run.md#several-entries-for-one-key: the same goes once the edited entry has run.
     let is_lost_in_edit = is_replaced_unseen(truth, due) || is_next_to_undeclared_edit(truth, due);
     if is_lost_in_edit && !truth.has_begun(due, truth.scenario.end) {
         return;
     }
-    // upgrading-older.md: 0.2.2 "treats dblock resolve as a success", and so records no gap for a due time that was left open.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 takes a resolution for a success,
+    // and so records no gap for a due time that was left open.
     let next_success = truth.successes().find(|run| run.life.end > due.at);
     if let Some(run) = next_success.filter(|run| truth.is_oldest_version(run.host))
         && (truth.commands("resolve")).any(|it| (due.at..run.life.end).contains(&it.at))
     {
         return;
     }
-    // dblock-alert(1): it "reports the first two such gaps at once. It sums up further ones once a day".
+    // docs/reference/alert.md#what-is-left-out: the first two gaps are reported at once, and further ones in
+    // a daily summary.
     let gaps = truth
         .notifications
         .iter()
         .filter(|it| it.event == "missed" && it.at > due.at - DAY);
-    // For a job that fails on and off, it "adds missed due times to the daily reminder".
+    // By the same section, the gaps of a job that fails on and off wait for its daily reminder.
     let mut sent = truth.notifications.iter();
     let had_trouble =
         sent.any(|it| it.is_trouble() && (due.at - 13 * HOUR..due.at).contains(&it.at));
@@ -144,14 +146,16 @@ fn is_next_to_undeclared_edit(truth: &Truth<'_>, due: &DueTime) -> bool {
 
 /// Without an alert line, a host that sees a run fail or lost has to say so.
 fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
-    // A job that fails prints its own error. upgrading-older.md: if a host of 0.2.2 "is shut down, its job's end
-    // uses up a try", so the other hosts take that for a failure.
+    // A job that fails prints its own error.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: the shutdown of a host with 0.2.2 uses
+    // up a try, so the other hosts take that for a failure.
     let has_failed = truth.runs_for(due.at).any(|run| {
         run.end == SimulatedRunState::Failed
             || (truth.is_oldest_version(run.host) && run.is_recorded)
     });
-    // schedules.md: "Each host prints a line about an outage once for each job, and again each day", and
-    // during a block with an end "only the first attempt prints a line".
+    // docs/reference/run.md#when-the-key-is-busy-or-the-store-is-down: a host mentions an outage
+    // once a day for each job.
+    // docs/reference/block.md#effect: during a block with an end, only the first attempt prints a line.
     let is_repeated = |at: i64| {
         let mut blocks = truth.blocks.iter();
         at > due.at - DAY - HOUR
@@ -167,8 +171,8 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
         .filter(|start| start.life.start < due.next - truth.job.period / 10)
         // A start by a clock that is a period ahead counts for the due time before.
         .filter(|start| start.life.start > due.at - truth.job.period * 9 / 10);
-    // dblock-run(1): a host "exits with 0 without knowing how that run will end". One that was killed
-    // says nothing.
+    // docs/reference/run.md#when-the-key-is-busy-or-the-store-is-down: a host that gives up waiting for
+    // another's run exits with 0, and never learns how it ends. One that was killed says nothing.
     let mut witnesses =
         starts.filter(|start| !start.has_run && last_end.is_none_or(|end| start.life.end >= end));
     let is_witness = |status: Option<u8>, at: i64| match status {
@@ -188,15 +192,15 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     }
 }
 
-/// jobs.md: with `--tries`, an interrupted job "runs again, and you are told".
+/// docs/jobs.md#a-job-that-must-not-run-twice: with `--tries`, an interrupted job runs again, with a warning.
 fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
     for pair in truth.runs.windows(2).filter(|_| truth.job.tries.is_some()) {
         let (first, second) = (pair[0], pair[1]);
         let are_crons = first.by == Starter::Cron && second.by == Starter::Cron;
         let is_restart =
             are_crons && first.end == SimulatedRunState::Interrupted && first.due == second.due;
-        // upgrading-older.md: "There is no warning if two such hosts hand over a job", and such a host's own
-        // shutdown counts as a failure.
+        // docs/upgrading-older.md#while-a-host-has-version-022-or-older: two hosts with 0.2.2 hand over a job
+        // without a warning, and such a host's own shutdown counts as a failure.
         let may_be_unknown = truth.is_oldest_version(first.host)
             || truth.has_restore_in(first.life.start..truth.scenario.end)
             || truth.removed_at() < truth.scenario.end;
@@ -206,8 +210,8 @@ fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
             .iter()
             .filter(|it| it.at > second.life.start);
         let has_been_looked_at = later_rounds.any(|round| !truth.is_oldest_version(round.host));
-        // upgrading-older.md: if a host of 0.2.2 runs the job again, there is "no second warning for one due
-        // time".
+        // docs/upgrading-older.md#while-a-host-has-version-022-or-older: if a host with 0.2.2 runs the job
+        // again, a due time gets no second warning.
         let since = if truth.is_oldest_version(second.host) {
             second.due
         } else {

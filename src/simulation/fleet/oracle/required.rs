@@ -24,7 +24,8 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     }
 }
 
-/// jobs.md has the table of the cases in which another host runs the job again.
+/// docs/jobs.md#a-job-that-must-not-run-twice has the table of the cases in which another host runs
+/// the job again.
 fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> bool {
     let (job, ended) = (truth.job, run.life.end);
     let is_standby = standby.by == Starter::Cron
@@ -41,7 +42,8 @@ fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> boo
     let is_held_back = truth.log.is_cut_off(standby.host, &span)
         || truth.blocks.iter().any(|it| overlap(&it.life, &span))
         || truth.is_dealt_with_in(run.due - job.period / 2..span.end);
-    // upgrading-older.md: on 0.2.2, an interruption uses up a try. A wrong clock has other due times.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: on 0.2.2, an interruption uses up a try.
+    // A wrong clock has other due times.
     let counts_differently = truth.is_oldest_version(0) || truth.clock_error(ended) > 0;
     has_time
         && has_try_left(truth, run.due, span.end)
@@ -54,7 +56,7 @@ fn has_try_left(truth: &Truth<'_>, due: i64, now: i64) -> bool {
     let has_begun = |run: &&Run| run.end != SimulatedRunState::NotExecuted && run.life.start <= now;
     let runs = Vec::from_iter(truth.runs_for(due).filter(has_begun));
     let by_cron = || runs.iter().filter(|run| run.by == Starter::Cron);
-    // jobs.md: "Only the first interruption of a due time is free".
+    // docs/reference/run.md#interrupted-runs: only the first interruption of a due time costs no try.
     let free = usize::from(by_cron().any(|run| run.end == SimulatedRunState::Interrupted));
     match truth.job.tries {
         Some(tries) => by_cron().count() - free < tries.into(),
@@ -62,7 +64,8 @@ fn has_try_left(truth: &Truth<'_>, due: i64, now: i64) -> bool {
     }
 }
 
-/// dblock-alert(1): a due time is "missed" too if only a long run or another command has covered it.
+/// docs/reference/alert.md#due-times-without-a-run: a due time is `missed` too if only a long run or another
+/// command has covered it.
 fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static str> {
     let job = truth.job;
     let covering = Vec::from_iter(truth.runs.iter().filter(|run| truth.covers(run, due)));
@@ -92,7 +95,8 @@ fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static st
     (is_known_success(run) && has_looked && !is_explained && !is_sent).then_some(kind)
 }
 
-/// dblock-alert(1): each host reports an outage, as critical unless it is within announced maintenance.
+/// docs/reference/alert.md#events: each host reports an outage.
+/// docs/reference/alert.md#known-causes: that is critical, unless it is within announced maintenance.
 pub(super) fn check_outages(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     for round in &log.failed_rounds {
         let mut sent = log.notifications.iter().filter(|it| it.at <= round.at);

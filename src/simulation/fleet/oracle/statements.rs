@@ -51,8 +51,8 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     }
 }
 
-/// dblock-run(1): status 0 without a run means that "another host has run the job or is running it, or
-/// somebody has resolved its due time".
+/// docs/troubleshooting.md#the-job-did-not-run: status 0 without a run means that the job has run or is
+/// running elsewhere, or was resolved.
 fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
     let now = start.life.end;
     let Some(due) = truth.dues.iter().find(|due| due.at == start.due) else {
@@ -72,12 +72,13 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
         // A host that has died looks alive until its lease has expired.
         let is_running =
             (run.life.start..run.life.end + TTL).contains(&now) && run.by != Starter::OtherCommand;
-        // dblock-retire(1): the store forgets the job, and with it the due time that a late run was for.
+        // docs/reference/retire.md#effect: after `retire`, a run that began less than half a period before a
+        // due time may count for it. The store has forgotten which due time a late run was for.
         let may_have_been_early = truth.removed_at() < now
             && run.end == SimulatedRunState::Succeeded
             && (due.at - truth.job.period / 2..now).contains(&run.life.start);
-        // dblock-run(1): with an interval, dblock "skips the job until half an interval has passed". That is
-        // also so for the step of a script that comes long after its due time.
+        // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped
+        // for half an interval. That also holds for a step of a script that comes long after its due time.
         let is_recent = truth.job.is_interval
             && run.end == SimulatedRunState::Succeeded
             && (due.at.max(now - truth.job.period / 2)..now).contains(&run.life.start);
@@ -102,7 +103,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let last_run = truth
         .last_run_ended_by(now)
         .filter(|run| is_known(run) && !is_restored);
-    // upgrading-older.md: if a host of 0.2.2 "is shut down, its job's end uses up a try", like a failure.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: the shutdown of a host with 0.2.2 uses
+    // up a try, like a failure.
     if let Some(run) = last_run
         .filter(|run| !truth.is_oldest_version(run.host) && !truth.is_oldest_version(sent.host))
     {
@@ -122,12 +124,13 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             .successes()
             .any(|run| run.life.end <= now && text.ends_with(&host_name(run.host)))
     {
-        // upgrading-older.md: 0.2.2 "treats dblock resolve as a success on a host called (resolved)".
+        // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 shows a resolution as a
+        // success on a host named `(resolved)`.
         return (!truth.is_oldest_version(sent.host)).then_some("a success is made up");
     }
     let is_lost = |due: &&DueTime| {
         !truth.runs.iter().any(|run| {
-            // schedules.md: "With an interval, the due time is when the host started the job."
+            // docs/schedules.md#which-day-a-run-is-for: with an interval, a run is due when it is started.
             let is_own_due_time =
                 truth.job.is_interval && run.life.start - due.at > truth.job.period / 2 - MINUTE;
             run.is_recorded
@@ -140,11 +143,13 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     };
     let has_lost_one = truth.is_removed_but_expected(now)
         || truth.dues.iter().any(|due| due.at < now && is_lost(due));
-    // schedules.md: a job that you "move to a later time becomes overdue too, unless you let the store know".
+    // docs/schedules.md#when-a-job-is-overdue: a job that was moved is still expected at its old times, until
+    // the store is told.
     let is_undeclared = truth
         .edits()
         .any(|at| at < now && truth.has_undeclared_edit(at + MINUTE));
-    // upgrading-older.md: for an older host, "the new times of an overdue job count from its last success".
+    // docs/upgrading-older.md#while-a-host-has-version-024-or-older: an older host counts an overdue job's new
+    // times from its last success.
     let ignores_edits = truth.is_oldest_version(0) && truth.edits().any(|at| at < now);
     // The successes that a restore has lost make one gap.
     let gaps = truth.notifications.iter().filter(|it| it.event == "missed");
@@ -161,7 +166,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             return Some("the count of missed due times is wrong");
         }
     }
-    // dblock-status(1): "Either no host has started it, or none could reach the store."
+    // docs/reference/status.md#diagnoses: NOT TRIED means that no host has started the job, or that none has
+    // reached the store.
     let has_just_tried = |start: &&Start| {
         start.by == Starter::Cron
             && (now - truth.job.period / 4..now - MINUTE).contains(&start.life.start)
@@ -178,7 +184,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     {
         return Some("a job that a host has just tried is called not tried");
     }
-    // upgrading-older.md: 0.2.2 "treats dblock resolve as a success", which then has no start that fits it.
+    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 takes a resolution for a success,
+    // which then has no start that fits it.
     let is_misled = truth.is_oldest_version(sent.host)
         && truth.has_restore_in(0..now)
         && truth.commands("resolve").any(|it| it.at < now);
@@ -240,13 +247,15 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
     else {
         return false;
     };
-    // schedules.md: a job that you "move to a later time becomes overdue too, unless you let the store know".
+    // docs/schedules.md#when-a-job-is-overdue: a job that was moved is still expected at its old times, until
+    // the store is told.
     if sent.is("NOT TRIED") && truth.has_undeclared_edit(sent.at) {
         return false;
     }
     let last_run = truth.last_run_ended_by(sent.at);
     last_run.is_some_and(|run| {
-        // operating.md: without the memory of an alert line, dblock "doesn't know about the restore".
+        // docs/reference/alert.md#known-causes: only a host that remembers the lost success knows of the
+        // restore, and leaves out the advice.
         let is_known = !truth.is_forgotten(run.life.end, sent.at)
             || truth.knows_of_loss(sent.host, run, sent.at);
         // A wrong clock may have put the run so early that the interval has passed again.
@@ -257,11 +266,13 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
 
 /// A host may have run the job by the time that a person pastes the command.
 fn check_advised_runs(truth: &Truth<'_>, violations: &mut Violations) {
-    // operating.md: for an interval, the command runs the job for "the moment of the run".
+    // docs/reference/status.md#diagnoses: for an interval, the advised command takes the moment of
+    // its run as the due time.
     let is_advised = |run: &&&Run| run.by == Starter::Advice && !truth.job.is_interval;
     for run in truth.runs.iter().filter(is_advised) {
         let now = run.life.start;
-        // schedules.md: "A wrong clock may cause one extra run." After `retire`, no earlier start shows it.
+        // docs/troubleshooting.md#the-clock-on-host-is-ahead-of-the-stores-clock-or-behind-it: a wrong clock
+        // may cost one extra run. After `retire`, no earlier start shows it.
         if truth.clock_error(now) > 0 && truth.removed_at() < now {
             continue;
         }
@@ -280,7 +291,8 @@ fn check_advised_runs(truth: &Truth<'_>, violations: &mut Violations) {
     }
 }
 
-/// dblock-block(1): "If the block ends before that, the run is only put off. dblock block names such runs."
+/// docs/reference/block.md#effect: a run is only postponed if the block ends while its hosts still wait, and
+/// `dblock block` lists such runs.
 fn check_promises_of_blocks(truth: &Truth<'_>, violations: &mut Violations) {
     for command in truth.commands("block") {
         let Some(block) = truth

@@ -13,8 +13,8 @@ use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};
 /// The default of `--ttl`.
 pub(super) const TTL: i64 = 30 * SECOND;
 
-/// jobs.md: a run is interrupted although it "has succeeded, if the store was unreachable from then until
-/// its lease expired".
+/// docs/reference/run.md#interrupted-runs: a success counts as an interruption if the store is down from the
+/// end of the job until its lease expires.
 pub(super) fn is_known_success(run: &Run) -> bool {
     run.end == SimulatedRunState::Succeeded && run.is_recorded
 }
@@ -99,11 +99,11 @@ impl<'a> Truth<'a> {
 
     /// Returns whether the store still expects a job whose line is gone.
     pub(super) fn is_removed_but_expected(&self, now: i64) -> bool {
-        // jobs.md: a job that is removed and not retired "is reported as NOT TRIED".
+        // docs/jobs.md#remove-a-job: a job that is removed and not retired becomes NOT TRIED.
         let mut retirements = self.commands("retire");
         let is_retired = retirements.any(|it| it.at < now && !self.is_forgotten(it.at, now));
-        // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends." That
-        // can come a while after the end of the job, so the life of its dblock counts.
+        // docs/reference/retire.md#effect: a run in progress still records its end. That can come a while
+        // after the end of the job, so the life of its dblock counts.
         let is_recorded_later =
             |run: &Run| self.log.starts[run.start].life.end >= self.removed_at();
         self.removed_at() < now
@@ -112,19 +112,22 @@ impl<'a> Truth<'a> {
 
     /// Returns whether a run has done the work of a due time.
     pub(super) fn covers(&self, run: &Run, due: &DueTime) -> bool {
-        // dblock-run(1): "A run that takes longer than the period also counts for the due times that
-        // pass meanwhile", and a success without --every "makes up for a due time".
+        // docs/reference/run.md#runs-that-outlast-the-period: a long run covers the due times that
+        // pass during it.
+        // docs/reference/run.md#running-a-job-by-hand: a success without --every makes up for a due time.
         let has_ended_in_period =
             (due.at..due.next).contains(&run.life.end) || run.life.contains(&due.at);
-        // dblock-run(1): with an interval, dblock "skips the job until half an interval has passed".
-        // "Two lines share one run" if their times are close, as an edited line and its former self do.
+        // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped
+        // for half an interval.
+        // docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are
+        // close, as an edited entry and its former self do.
         let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
         let is_of_other_line = self.dues.iter().all(|it| it.at != run.due);
         let may_be_shared =
             self.job.is_interval || is_of_other_line || self.dues.iter().any(is_edited);
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
-        // schedules.md: if a run without --every succeeds, "the job is no longer overdue". An interval then
-        // counts from its end.
+        // docs/reference/run.md#overdue-jobs-and-missed-runs: after any success under its key, even without
+        // --every, a job is no longer overdue. An interval then counts from the end of that run.
         let is_close = is_near(run.life.start)
             || (!self.job.is_interval && run.due > due.at && is_near(run.due))
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
@@ -133,21 +136,23 @@ impl<'a> Truth<'a> {
     }
 
     /// Returns whether a fast clock has run the job so early that its due time still needs a run.
-    /// schedules.md: a clock is wrong if it "differs from the store's by more than the default grace".
+    /// docs/reference/run.md#late-starts-and-mismatches: a clock is wrong if it is further from the store's
+    /// than the default grace.
     pub(super) fn is_ahead_of_time(&self, run: &Run) -> bool {
         !self.job.is_interval
             && run.due - run.life.start > (self.job.period / 4).clamp(MINUTE, HOUR)
     }
 
-    /// Returns whether the store can know of a run for a due time. operating.md: after a restore, it "has
-    /// forgotten every run, block, retire and --once since the backup".
+    /// Returns whether the store can know of a run for a due time.
+    /// docs/operating.md#after-a-restore: a restored store has forgotten the runs since its backup.
     pub(super) fn has_begun(&self, due: &DueTime, now: i64) -> bool {
         self.runs_for(due.at)
             .any(|run| run.life.start <= now && !self.is_forgotten(run.life.start, now))
     }
 
-    /// Returns whether the store expects a due time. schedules.md: dblock "learns of a job when a host first
-    /// starts it, or earlier if you run dblock crontab --install or --declare".
+    /// Returns whether the store expects a due time.
+    /// docs/reference/crontab.md#declaration: it learns of a job at its first start, or earlier
+    /// from a declaration.
     pub(super) fn is_expected(&self, due: &DueTime, now: i64) -> bool {
         let is_in_outage = |Start { host, life, .. }: &Start| {
             let mut outages = self.log.outages_of(*host);
@@ -194,8 +199,8 @@ impl<'a> Truth<'a> {
 
     /// Returns when a person has resolved a due time.
     pub(super) fn resolved_at(&self, due: &DueTime) -> Option<i64> {
-        // dblock-resolve(1): "The job's due times then count as dealt with, except for one that is within
-        // its grace, has not been tried and is not held back."
+        // docs/reference/resolve.md#effect: a resolution settles each due time, except an untried one that is
+        // within its grace and is not held back.
         let counts = |at: &i64| {
             let was_tried = self.has_begun(due, *at);
             let is_held_back = self.blocks.iter().any(|block| block.life.contains(at));
@@ -216,8 +221,8 @@ impl<'a> Truth<'a> {
         self.resolved_at(due).filter(is_certain)
     }
 
-    /// dblock-run(1): "Two lines share one run" if their times are close, and so do they a resolution. An interval
-    /// keeps its old times until a run has succeeded.
+    /// docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are close.
+    /// They then share a resolution too. An interval keeps its old times until a run has succeeded.
     fn may_share_resolution(&self, due: &DueTime, at: i64) -> bool {
         let has_old_times = |edit: i64| {
             self.job.is_interval
@@ -242,8 +247,8 @@ impl<'a> Truth<'a> {
 
     /// Returns whether a due time and its grace have passed.
     pub(super) fn is_past_grace(&self, due: &DueTime, now: i64) -> bool {
-        // dblock-crontab(1): "If you declare a job in a new time zone, that also moves a due time that has
-        // come, but has had no success yet."
+        // docs/reference/crontab.md#limits: declaring a job in a new zone also moves a due time that has
+        // passed without a success.
         let is_moved = self.has_edit_in(due.at..now);
         due.at + due.grace - if is_moved { self.job.period / 2 } else { 0 } < now
     }
@@ -261,9 +266,9 @@ impl<'a> Truth<'a> {
         last.is_trouble().then_some(last.severity)
     }
 
-    /// Returns how long a run may take. dblock-status(1): "The limit is three times the job's longest
-    /// recent successful run, plus one minute." dblock-run(1): "Without an earlier success, the limit
-    /// is a day."
+    /// Returns how long a run may take.
+    /// docs/reference/status.md#diagnoses: three times as long as the longest recent success, plus a minute.
+    /// docs/reference/run.md#runs-that-outlast-the-period: a day, if the job has never succeeded.
     pub(super) fn time_limit(&self, run: &Run, is_recent: impl Fn(usize, &Run) -> bool) -> i64 {
         let earlier = self
             .successes()
@@ -271,7 +276,7 @@ impl<'a> Truth<'a> {
             .filter(|it| it.life.end <= run.life.start);
         let recent = earlier.enumerate().filter(|(age, it)| is_recent(*age, it));
         let longest = recent.map(|(_, it)| it.life.end - it.life.start).max();
-        // dblock-status(1): "A run is not STUCK within a --timeout on its own command line".
+        // docs/reference/status.md#diagnoses: a run is not STUCK before the --timeout on its own command line.
         let timeout = self.job.timeout.filter(|_| run.by != Starter::OtherCommand);
         longest
             .map_or(DAY, |length| 3 * length + MINUTE)
@@ -329,7 +334,7 @@ impl<'a> Truth<'a> {
             let mut resolutions = self.commands("resolve");
             has_start(due) || resolutions.any(|it| (due.at..due.next).contains(&(it.at - shift)))
         };
-        // dblock-status(1): a MISMATCH is a job that "is started at times that do not match its --every".
+        // docs/reference/status.md#diagnoses: starts that do not fit the job's --every are a MISMATCH.
         let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
         self.clock_error(now) > 0
             || self.has_two_gaps(now, has_start)
@@ -338,9 +343,9 @@ impl<'a> Truth<'a> {
             || self.starts.iter().filter(is_late).count() > 1
     }
 
-    /// troubleshooting.md, among the causes of a MISMATCH: "Twice in a row, a due time was left out because all
-    /// hosts were off. Outages of the store can look the same." Two such due times, with one between, cannot be
-    /// told from a scheduler that starts the job too rarely.
+    /// docs/troubleshooting.md#the-start-times-do-not-match---every: it is also a MISMATCH if, twice in a
+    /// row, all hosts were off or the store was down for a due time. Two such due times, with one between,
+    /// cannot be told from a scheduler that starts the job too rarely.
     fn has_two_gaps(&self, now: i64, is_recorded: impl Fn(&DueTime) -> bool) -> bool {
         let past = self.dues.iter().filter(|due| due.at < now);
         let past = Vec::from_iter(past.map(|due| is_recorded(due)));
@@ -381,9 +386,9 @@ impl<'a> Truth<'a> {
         let Some(restore) = restores.find(|it| (it.start..=it.end).contains(&run.life.end)) else {
             return false;
         };
-        // dblock-alert(1): under a new URL, dblock recognises the store "by a success that this host has seen
-        // at the old one", and "dblock alert has to run before you resolve the jobs". Only the last success in
-        // the backup shows that the store is the same, so the host has to have seen that one too.
+        // docs/reference/alert.md#known-causes: under a new URL, a host recognises the store by a success
+        // that it saw at the old one, provided that it looks before the jobs are resolved. Only the last
+        // success in the backup shows that the store is the same, so the host has to have seen that one too.
         let has_new_url = self.scenario.gets_new_url_in(restore.end..restore.end + 1);
         // For the same reason, what it has seen under one URL need not be linked with a backup from another.
         if has_new_url && self.scenario.gets_new_url_in(restore.start..restore.end) {
@@ -395,8 +400,8 @@ impl<'a> Truth<'a> {
         let first_look = self.first_look(host, restore.end);
         let mut resolutions = self.commands("resolve");
         let is_replaced = resolutions.any(|it| (restore.end..first_look).contains(&it.at));
-        // dblock-alert(1): "A host remembers only one success of each job, so it may overlook a second restore
-        // within minutes of its message about the first." It keeps the lost success until the round after that
+        // docs/reference/alert.md#limits: a host remembers one success for each job, and so may miss a second
+        // restore just after it has reported the first. It keeps the lost success until the round after that
         // which has reported the gap.
         let could_note_from = if self.log.restores.iter().any(|it| it.end < run.life.end) {
             self.first_look(host, run.life.end) + 1
@@ -433,8 +438,8 @@ impl<'a> Truth<'a> {
         !has_lost_files && !self.is_oldest_version(host)
     }
 
-    /// Returns whether recoveries and gaps may be held back. dblock-alert(1): "If the trouble comes back
-    /// within 12 hours, dblock holds back the next recovery".
+    /// Returns whether recoveries and gaps may be held back.
+    /// docs/reference/alert.md#what-is-left-out: they are if the trouble returns within 12 hours.
     pub(super) fn had_trouble_shortly_before(&self, at: i64) -> bool {
         let mut sent = self.notifications.iter();
         sent.any(|it| (at - 13 * HOUR..at).contains(&it.at) && it.event != "suspected")

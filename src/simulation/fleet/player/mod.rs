@@ -300,7 +300,7 @@ fn url(server: &str) -> String {
     format!("mysql://jobs@{server}.invalid/ops?ssl-mode=disabled")
 }
 
-/// Returns the records that came after a version. docs/development/records.md lists them.
+/// Returns the records that came after a version. docs/development/records.md#stored-records lists them.
 fn unknown_slots(version: Version) -> Range<u16> {
     match version {
         Version::Current => 0..0,

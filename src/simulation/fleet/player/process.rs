@@ -217,7 +217,8 @@ impl Player<'_> {
                     if let (Some(run), Reply::Released(Ok(Released::Released))) =
                         (process.run, &reply)
                     {
-                        // jobs.md: a revoked run is interrupted, "whatever the job's exit status".
+                        // docs/reference/run.md#interrupted-runs: a revoked run is interrupted,
+                        // however the job exits.
                         let since = self.log.runs[run].life.start;
                         let mut commands = self.log.commands.iter().filter(|it| it.at >= since);
                         let job = Some(self.log.runs[run].job);
