@@ -7,7 +7,7 @@ use nix::sys::signal::Signal::SIGKILL;
 
 use crate::support::dblock::Output;
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock};
-use crate::support::outcome::status;
+use crate::support::outcome::once_answered;
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
@@ -237,10 +237,7 @@ fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
         fleet.store.expire(&fleet.key);
     } else {
         // These servers end a lease by themselves. A grant that comes too late is tried again.
-        wait::until("a short lease", || {
-            let acquired = fleet.dblock("acquire --key $K --ttl 2s");
-            wait::check(status(&acquired) == 0, acquired.stderr)
-        });
+        once_answered(wait::LIMIT, || fleet.dblock("acquire --key $K --ttl 2s")).code(0);
     }
     retire("HOST DIED");
 }

@@ -105,8 +105,6 @@ fn compete(host: &Host, options: &str, job: &str, files: &Path, end: Instant) ->
         longest = longest.max(start.elapsed());
         // A version before 0.2.1 takes shared holders for another number of slots.
         let is_refused = !options.contains("--wait") && matches!(status(&output), 75 | 78);
-        // A server that is too slow breaks no promise, so this failure may be retried.
-        assert_ne!(status(&output), 69, "{}", output.stderr_text());
         if !is_refused {
             output.code(0);
         }

@@ -38,6 +38,7 @@ fn timing_a_mariadb_without_tls_sees_one_connection_a_run() {
     assert_eq!(server.status("Aborted_connects"), Ok(0));
     // A run waits only briefly to log out, which a busy machine may cut short.
     let aborted = server.status("Aborted_clients").expect("a count");
+    assert!(aborted < RUNS as u64 / 2, "{aborted} runs did not log out");
     assert_in_time!(aborted < 5, "{aborted} runs did not log out");
 }
 

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::support::certificates::Authority;
 use crate::support::dblock::Dblock;
 use crate::support::etcd::{Etcd, ROOT, START, encoded};
+use crate::support::outcome::once_answered;
 use crate::support::ports::free_port;
 use crate::support::proxy::Proxy;
 use crate::support::running::Running;
@@ -155,11 +156,8 @@ fn a_full_server_grants_nothing() {
 #[test]
 fn a_server_without_its_gateway_is_refused() {
     let server = Etcd::start_unready(&["--enable-grpc-gateway=false"]);
-    wait::within(START, "the server to listen", || {
-        let refused = run(&server.url(), &[]).job("echo one").run();
-        let says = refused.stderr.contains("--enable-grpc-gateway=false");
-        wait::check(says, refused.stderr.clone())
-    });
+    let refused = once_answered(START, || run(&server.url(), &[]).job("echo one").run());
+    refused.code(78).one_line(&["--enable-grpc-gateway=false"]);
 }
 
 /// Runs commands of `etcdctl` against a server, as `root` if the server has accounts.
@@ -320,10 +318,8 @@ fn tls_verifies_the_server() {
     let _server = Etcd::start_unready(&flags);
     let ca = files.path().join("ca.pem");
     let known = format!("etcds://localhost:{port}?ssl-ca={}", ca.display());
-    wait::within(START, "the server to listen", || {
-        let output = run(&known, &[]).job("true").run();
-        wait::check(output.stderr.is_empty(), output.stderr.clone())
-    });
+    let verified = once_answered(START, || run(&known, &[]).job("true").run());
+    verified.code(0).quiet();
     let unknown = run(&format!("etcds://localhost:{port}"), &[])
         .job("echo one")
         .run();

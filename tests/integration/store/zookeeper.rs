@@ -12,6 +12,7 @@ use dblock::store::{Acquired, End, Limits, Released, Store};
 use super::contract;
 use crate::support::certificates::Authority;
 use crate::support::dblock::Dblock;
+use crate::support::outcome::once_answered;
 use crate::support::outcome::status;
 use crate::support::ports::free_port;
 use crate::support::proxy::Proxy;
@@ -276,16 +277,9 @@ fn tls_verifies_the_server() {
     let url = format!("zookeeper://localhost:{port}/?ssl-mode=verify-identity");
     // Java loads its TLS during the first handshakes, which on a busy host outlast the limits.
     let answered = |url: &str| {
-        wait::within(Duration::from_secs(120), "an answer over TLS", || {
-            let output = run_for(url, "30s")
-                .arg("--connect-timeout=10s")
-                .job("true")
-                .run();
-            if crate::support::outcome::status(&output) == 69 {
-                Err(output.stderr)
-            } else {
-                Ok(output)
-            }
+        once_answered(Duration::from_secs(120), || {
+            let run = run_for(url, "30s").arg("--connect-timeout=10s");
+            run.job("true").run()
         })
     };
     let unknown = answered(&url);

@@ -57,8 +57,8 @@ fn rerun(launcher: &str, test: impl FnOnce()) {
         .run_long();
 
     // Pass the reason on, so that `tests/run` retries only what it would have retried anyway.
-    let was_only_slow = output.stderr_text().matches("panicked at").count()
-        == output.stderr_text().matches(TOO_SLOW).count();
+    let panics = output.stderr_text().matches("panicked at").count();
+    let was_only_slow = panics > 0 && panics == output.stderr_text().matches(TOO_SLOW).count();
     let has_passed = output.text().contains(" 1 passed");
     assert!(
         has_passed || !was_only_slow,

@@ -2,7 +2,7 @@
 
 use super::call;
 use super::snapshot::assert_unchanged;
-use crate::support::outcome::status;
+use crate::support::outcome::once_answered;
 use crate::support::store::TestStore;
 use crate::support::wait;
 
@@ -16,13 +16,9 @@ fn variables() {
     let hook = |line: &str, job: &str| call(&store, line).arg(SHOW).job(job).run();
     call(&store, "acquire -k busy -t 1h").run().code(0);
     // A loss needs a short lease, and a loaded machine may not start a job within that.
-    let lost = wait::until("a job to lose its lease", || {
+    let lost = once_answered(wait::LIMIT, || {
         let run = "run -k lost -t 2s --pass-credentials --on-lost";
-        let ended = hook(run, "dblock force-release lost --now --yes; exec sleep 60");
-        match status(&ended) {
-            76 => Ok(ended),
-            _ => Err(ended.stderr),
-        }
+        hook(run, "dblock force-release lost --now --yes; exec sleep 60")
     });
     let calls = [
         ("job", job("run -k plain -t 1h")),
@@ -42,7 +38,7 @@ fn variables() {
             "--on-failure without a job",
             hook("run -k busy -t 1h --slots 2 --on-failure", "true").code(78),
         ),
-        ("--on-lost", lost),
+        ("--on-lost", lost.code(76)),
         (
             "--on-success",
             hook("run -k done -t 1h --on-success", "true").code(0),

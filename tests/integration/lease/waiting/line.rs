@@ -165,7 +165,10 @@ impl<'a> Line<'a> {
             free_since = run.end;
         }
 
-        // A waiter that gets no processor for seconds is rightly taken for dead.
+        // A waiter that gets no processor for seconds is rightly taken for dead. The key then lies
+        // free for a while, so a wrong order without such a gap is a fault.
+        let has_stalled = gaps.iter().any(|gap| *gap >= Duration::from_secs(1));
+        assert!(numbers == order || has_stalled, "{numbers:?} ran at once");
         assert_in_time!(numbers == order, "{numbers:?} ran after {gaps:?}");
         assert_in_time!(gaps[0] <= limit, "{gaps:?}");
         assert_in_time!(gaps[1..].iter().all(|gap| *gap <= SOON), "{gaps:?}");
