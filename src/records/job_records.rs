@@ -11,7 +11,7 @@ use super::repeats::{OverdueEdit, Repeats};
 use super::resolution::Resolution;
 use super::schedule_row::{RESOLVED, ScheduleRow};
 use crate::lock::rules::Rows;
-use crate::lock::{Now, to_millis};
+use crate::lock::{Now, Token, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The placeholder for the crontab's checksum if a job is known from an invocation, and not from a
@@ -28,6 +28,8 @@ pub(crate) struct JobRecords {
     pub interval: Duration,
     /// The host of the last success, and the end of that run.
     pub last_success: Option<(String, StoreTime)>,
+    /// The token of the last success, if there has been one.
+    pub success_token: Token,
     /// What a person has resolved since the last success. Like a success, a resolution marks a due
     /// time as done.
     pub resolution: Option<Resolution>,
@@ -61,6 +63,7 @@ impl JobRecords {
             since,
             interval,
             last_success,
+            success_token: row.token(),
             resolution,
             note: row.note(),
             journal: Journal::read(rows),

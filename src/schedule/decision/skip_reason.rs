@@ -191,12 +191,17 @@ impl ScheduledJob {
         if waited < interval / 2 || !self.has_recorded_success(start) {
             return false;
         }
+        if waited >= interval {
+            return true;
+        }
 
-        // That was by the hosts' clocks, so let the store's confirm it.
+        // After a shorter delay, the next due run must not be lost to a wrong host clock, or to
+        // another command's success. So apply the row's own rule, by the store's clock.
+        let success = self.records.success_token;
+        let was_scheduled = success <= self.records.last_ended_token();
         let age =
             self.time_since_done_or_created() + self.records.last_duration().unwrap_or_default();
-        let token = self.records.last_ended_token();
-        age.saturating_sub(waited) < self.time_covered_by(token, start, interval)
+        was_scheduled && age.saturating_sub(waited) < self.time_covered_by(success, start, interval)
     }
 
     /// Returns how long after the beginning of a successful run an invocation is still covered by it.
@@ -333,6 +338,31 @@ mod tests {
                 "{trigger:?} {started_at}"
             );
         }
+    }
+
+    #[test]
+    fn a_failed_manual_run_does_not_turn_an_earlier_success_into_a_trial() {
+        let mut key = TestKey::default();
+        key.run(&interval(0), 0);
+        let mut manual = interval(50);
+        manual.trigger = Trigger::Terminal;
+        key.run(&manual, 1);
+
+        for resumed_at in [65, 75] {
+            let job = key.state(resumed_at).job;
+            let skip_reason = job.skip_reason(&interval(10), &[], (resumed_at - 10) * MINUTE);
+            assert!(skip_reason.is_some(), "{resumed_at}");
+        }
+    }
+
+    #[test]
+    fn another_commands_success_does_not_cancel_a_retry_that_was_held_up() {
+        let mut key = TestKey::default();
+        key.run(&interval(0), 1);
+        record_unscheduled_run_end(&mut key.rows, &exited(&lease(7, 1), 0), now(4));
+
+        let job = key.state(40).job;
+        assert_eq!(job.skip_reason(&interval(5), &[], 35 * MINUTE), None);
     }
 
     #[test]
