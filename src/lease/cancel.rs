@@ -21,7 +21,7 @@ use crate::system::signals::Sig;
 /// # let folder = tempfile::tempdir()?;
 /// # let url = format!("sqlite:{}", folder.path().join("locks.db").display());
 /// # let locks = Client::open(&url)?;
-/// let lease = locks.lock("k")?.acquire()?.held().expect("it is free");
+/// let _lease = locks.lock("k")?.acquire()?.held().expect("it is free");
 ///
 /// let enough = CancelHandle::new()?;
 /// let lock = locks.lock("k")?.wait_forever().cancel_by(&enough);

@@ -176,7 +176,8 @@ fn long_wait_names_the_holder() {
         is_current || lines[0].contains("when last seen"),
         "{lines:?}"
     );
-    assert!(!lines[1].contains("waiting"), "{lines:?}");
+    assert!(lines[1].contains("gave up after waiting"), "{lines:?}");
+    assert!(!lines[1].contains("at position"), "{lines:?}");
     gate.open();
     holder.wait().code(0).quiet();
 }
