@@ -97,6 +97,9 @@ fn seeds_that_once_broke_a_promise_keep_them_all() {
     // A slow answer has the `done` row of the last due time, and another host's run fails meanwhile.
     replay(scenario::with_a_queue, 1_445_283);
 
+    // At the end of its wait, a reader's takeover of an expired writer yields to the queue.
+    replay(scenario::readers_and_writers, 8_145_069);
+
     // A proxy repeats a request, whose lease then keeps its own sender out.
     replay(scenario::stormy_schedule, 87_427);
 

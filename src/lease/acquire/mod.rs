@@ -336,6 +336,8 @@ impl Acquisition {
             Acquired::Contested(grant, rows) => self.withdraw_grant(grant, rows),
             Acquired::Queued(rows) => {
                 self.queue.stop_yielding();
+                // An attempt that has yielded has taken nothing over.
+                self.retries.forget_takeover();
                 self.handle_rows(rows, true, now)
             }
             Acquired::Busy(rows) => self.handle_rows(rows, false, now),

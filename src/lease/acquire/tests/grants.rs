@@ -70,6 +70,16 @@ fn a_reader_does_not_run_in_the_slot_of_an_expired_writer_that_it_has_cleared() 
 }
 
 #[test]
+fn a_takeover_that_has_yielded_to_the_queue_is_repeated() {
+    let (mut machine, first) = with_terms(WaitLimit::None, Terms::default().shared());
+    let expired = vec![beside(State::Expired, 0, 1)];
+    request(contested(&mut machine, &first, expired.clone()));
+
+    let yielded = Reply::Acquired(Ok(Acquired::Queued(expired)));
+    assert_eq!(request(machine.on_reply(at(2), yielded, at(3))).slot, 0);
+}
+
+#[test]
 fn a_writer_makes_the_key_busy_for_a_reader_whose_slot_is_free() {
     let (mut machine, _) = with_terms(WaitLimit::None, Terms::default().shared());
     let step = machine.on_reply(at(0), busy(SECOND), at(1));
