@@ -109,7 +109,7 @@ fn the_cost_follows_the_jobs_on_mariadb() {
 }
 
 #[test]
-fn the_crashes_of_a_service_are_searched_only_if_its_last_success_is_shown() {
+fn the_crashes_of_a_service_are_searched_only_if_its_last_success_is_shown_on_mariadb() {
     let server = Server::start();
     let store = TestStore::on(&server);
     store.run("first").job("true").run().code(0);

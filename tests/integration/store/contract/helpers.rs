@@ -9,7 +9,7 @@ use dblock::system::clock::{self, Tick};
 use super::fixtures::StoreFixture;
 use crate::support::wait;
 
-/// How much earlier than its TTL a lease may seem to end: both the server's
+/// How much earlier or later than its TTL a lease may seem to end: both the server's
 /// clock and its leases are whole milliseconds, and two clocks of one host may
 /// differ slightly.
 pub(super) const ROUNDING: Duration = Duration::from_millis(2);

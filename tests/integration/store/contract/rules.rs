@@ -90,7 +90,7 @@ fn finish(store: &mut dyn Store, grant: &Grant, end: End) {
 fn assert_rest(row: &Holder, length: Duration) {
     let passed = row.held + ROUNDING;
     assert!(
-        row.remaining <= length && row.remaining + passed >= length,
+        row.remaining <= length + ROUNDING && row.remaining + passed >= length,
         "{length:?}: {row:?}"
     );
 }

@@ -156,7 +156,8 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("one-reason", "ca", "none.crl one-reason.crl", "has been revoked", Agree),
     ("by-teletex-mid teletex-mid", "teletex", "", "'Müller-root', which does not allow this many", Agree),
     ("policy-odd", "ca", "", "unknown critical extension", Agree),
-    ("by-ca", "ca", "users.crl", "", Differ(BOTH, "laxer: a root needs no list that clears itself")),
+    // For dblock, a root needs no list that clears itself.
+    ("by-ca", "ca", "users.crl", "", Vary),
     ("policy", "ca", "", "", Agree),
     ("by-policy-mid policy-mid", "ca", "", "", Agree),
     ("policy-wide", "wide", "", "critical policies", Differ(BOTH, "stricter: only the TLS library checks name constraints")),
@@ -215,7 +216,10 @@ fn compare(
         let [own, theirs] = log_in(&authorities, (!lists.is_empty()).then_some(&*revoked));
         let (differs, why) = match vendors {
             Agree => (false, "alike"),
-            Vary => (status(&theirs) == 0, "stricter than some versions"),
+            Vary => (
+                (status(&theirs) == 0) != refusal.is_empty(),
+                "unlike some versions",
+            ),
             Differ(who, why) => (who.contains(&vendor), *why),
         };
         let (expected, words) = match (vendor, *sent, *refusal) {

@@ -74,7 +74,11 @@ fn two_pgpools_in_one_url_accept_writes_and_refuse_a_wrong_password() {
         turns::run(&url, &[]).job("true").run().code(0).quiet();
     }
     let wrong = turns::run(&url, &["--wait"]).env("DBLOCK_PASSWORD", "wrong");
-    wrong.job("true").run().code(78).one_line(&["the password"]);
+    wrong
+        .job("true")
+        .run()
+        .code(78)
+        .one_line(&["user name and password"]);
 }
 
 #[test]
