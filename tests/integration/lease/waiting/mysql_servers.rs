@@ -97,7 +97,7 @@ fn a_waiter_still_sleeps_if_it_may_not_change_the_slow_query_log() {
 }
 
 #[test]
-fn waiters_poll_in_order_on_a_server_that_says_it_is_tidb() {
+fn waiters_poll_in_order_on_a_mariadb_that_says_it_is_tidb() {
     let server = Server::start_with(&["--version=8.0.11-TiDB-v8.5.3"]);
     let store = TestStore::on(&server);
     server.execute("SET GLOBAL log_output = 'TABLE', general_log = ON");
