@@ -206,7 +206,8 @@ mod real_durations {
         // Until a run counts, the record has the time of the declaration.
         let is_up = |key: &str| {
             let record = store.query(&format!(
-                "SELECT command FROM dblock_lock WHERE lock_key='{key}' AND slot=59994"
+                "SELECT CONCAT_WS('', host, user_name, command, note) FROM dblock_lock \
+                 WHERE lock_key='{key}' AND slot=59994"
             ));
             let record: serde_json::Value = serde_json::from_str(&record[0][0]).expect("a record");
             record["confirmed_at"] != record["last"]["started_at"]
