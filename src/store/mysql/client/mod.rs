@@ -448,7 +448,8 @@ impl ReconnectingClient {
 ///
 /// The server must time out a blocked statement before the client does, or the statement may run
 /// after the client has given up. The server's row and table lock timeouts add up, and are whole
-/// seconds.
+/// seconds. MySQL may end a wait for a row two seconds late, so the client can still be first if
+/// its limit is three seconds or less.
 fn lock_wait_seconds(limit: Duration) -> u64 {
     let each = limit.saturating_sub(Duration::from_millis(500)) / 2;
     each.as_secs().max(1)

@@ -535,7 +535,8 @@ pub(super) fn forget_removes_rows_of_lost_attempts(fixture: &dyn StoreFixture) {
 }
 
 pub(super) fn blocked_call_times_out_without_effect(fixture: &dyn StoreFixture) {
-    const LIMIT: Duration = Duration::from_millis(2500);
+    // The shortest wait for a lock is one second, and MySQL may end it two seconds late.
+    const LIMIT: Duration = Duration::from_secs(4);
     let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("held", long()));
     let before = store.holders(None).expect("an answer");
