@@ -2,7 +2,7 @@
 //! when it gets SIGTERM, is killed or loses its lease.
 //!
 //! ```console
-//! $ DBLOCK_URL=postgres://jobs@db1/ops cargo run
+//! $ DBLOCK_URL=postgres://jobs@db1/ops cargo run --example tokio-leader
 //! ```
 //!
 //! dblock's calls block, for many seconds if the database is down. So each of them runs in
