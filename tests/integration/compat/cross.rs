@@ -38,7 +38,10 @@ pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
             let output = waiter.wait().code(0);
             tokens.push(output.text().trim().parse().expect("a token"));
         }
-        let keeps_order = matches!(pairing.release, "023e17b7" | "fea1d7e0" | "12d03d33");
+        let keeps_order = matches!(
+            pairing.release,
+            "023e17b7" | "fea1d7e0" | "12d03d33" | "a47116f2"
+        );
         if keeps_order && pairing.store != Store::Sqlite {
             assert_in_time!(tokens.is_sorted(), "{tokens:?}");
         }

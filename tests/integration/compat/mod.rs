@@ -259,3 +259,8 @@ mod beside_12d03d33 {
     beside_with_every_feature!("12d03d33");
     beside_with_services!("12d03d33");
 }
+
+mod beside_a47116f2 {
+    beside_with_every_feature!("a47116f2");
+    beside_with_services!("a47116f2");
+}

@@ -8,7 +8,7 @@ use wildmatch::WildMatch;
 
 use crate::compat::hosts;
 
-/// The only reasons for which the behaviour of a release may change.
+/// The reasons for which the behaviour of a release may change without an upgrade step.
 const REASONS: [&str; 7] = [
     "two holders",
     "a lost run",
@@ -18,6 +18,15 @@ const REASONS: [&str; 7] = [
     "the later release stands",
     "an earlier release is restored",
 ];
+
+/// Returns whether the reason is `the changelog's "TITLE"`, and the changelog has that title in bold.
+fn names_an_upgrade_step(reason: &str) -> bool {
+    let changelog = include_str!("../../../../CHANGELOG.md");
+    reason
+        .strip_prefix("the changelog's \"")
+        .and_then(|rest| rest.strip_suffix('"'))
+        .is_some_and(|title| changelog.contains(&format!("**{title}")))
+}
 
 pub(super) struct Allowed(Vec<Entry>);
 
@@ -39,7 +48,10 @@ impl Allowed {
         let mut entries = Vec::new();
         for paragraph in text.split("\n\n").filter(|text| !text.starts_with('#')) {
             let reason = paragraph.split_once(": ").unwrap_or_default().0;
-            assert!(REASONS.contains(&reason), "no valid reason: {paragraph}");
+            assert!(
+                REASONS.contains(&reason) || names_an_upgrade_step(reason),
+                "no valid reason: {paragraph}"
+            );
             let before = entries.len();
             for line in paragraph.lines().filter(|line| line.starts_with(' ')) {
                 let (releases, rest) = line.trim().split_once(' ').expect(line);
