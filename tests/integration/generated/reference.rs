@@ -207,17 +207,31 @@ fn option(option: &Arg) -> String {
 
 fn markdown(blocks: Vec<Block<'_>>, page: &Page, all: &[Page]) -> Vec<String> {
     let inline = |text| prose(text, page, all);
-    blocks
-        .into_iter()
-        .filter_map(|block| match block {
-            Block::Title(title) => Some(format!("## {}", in_sentence_case(title))),
-            Block::Subheading(heading) => Some(format!("### {}", escaped(heading))),
-            Block::Code(lines) => Some(format!("```text\n{}\n```", lines.join("\n"))),
-            Block::Term(term, text) => Some(format!("- **{}**: {}", escaped(term), inline(text))),
-            Block::Text(text) => Some(inline(text)),
-            Block::Break => None,
-        })
-        .collect()
+    let mut parts = Vec::new();
+    let mut is_in_limits = false;
+    for block in blocks {
+        match block {
+            Block::Title(title) => {
+                parts.push(format!("## {}", in_sentence_case(title)));
+                is_in_limits = title == "SIZE LIMITS";
+                if is_in_limits {
+                    parts.push("| what | limit |\n|---|---|".to_owned());
+                }
+            }
+            Block::Term(term, text) if is_in_limits => {
+                let table = parts.last_mut().expect("the head of the table");
+                *table += &format!("\n| {} | {} |", escaped(term), inline(text));
+            }
+            Block::Term(term, text) => {
+                parts.push(format!("- **{}**: {}", escaped(term), inline(text)));
+            }
+            Block::Subheading(heading) => parts.push(format!("### {}", escaped(heading))),
+            Block::Code(lines) => parts.push(format!("```text\n{}\n```", lines.join("\n"))),
+            Block::Text(text) => parts.push(inline(text)),
+            Block::Break => {}
+        }
+    }
+    parts
 }
 
 /// Renders a line of the sources, with links for the pages and sections that it names.
