@@ -60,7 +60,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l wake -d 'How to wa
 poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, give up after N failed runs per due time; default: every host tries' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, give up after N failed runs per due time; default: 1, so a failed job is not retried' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l success-exit -d 'Exit statuses that count as a success besides 0, such as 1,24' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-mode -d 'Which of the job\'s processes are asked to stop; SIGKILL always goes to all' -r -f -a "all\t'All at once, which is what a shell script needs'

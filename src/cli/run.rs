@@ -39,7 +39,7 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "WHEN", value_parser = parse_every, help_heading = "Lock",
         conflicts_with_all = ["once_per", "no_wait", "slots", "slot_by", "reentrant"])]
     pub every: Option<Every>,
-    /// With --every, give up after N failed runs per due time; default: every host tries
+    /// With --every, give up after N failed runs per due time; default: 1, so a failed job is not retried
     #[arg(long, value_name = "N", value_parser = parse_slots, help_heading = "Lock")]
     pub tries: Option<u16>,
     /// Exit statuses that count as a success besides 0, such as 1,24

@@ -42,8 +42,8 @@ pub(crate) fn explain_skip(
         SkipReason::Overrun => explain_not_run(key, start, &explain_busy(key, holders)),
         SkipReason::OutOfTries(count) => {
             let why = format!(
-                "it has reached the --tries limit (attempts so far: {count}); leave out \
-                    --tries to run it now"
+                "it has reached the --tries limit (attempts so far: {count}); add --trigger \
+                 manual to run it now"
             );
             explain_not_run(key, start, &why)
         }

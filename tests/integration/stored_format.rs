@@ -48,7 +48,9 @@ fn json_in(store: &TestStore<'_>, slot: u16) -> Value {
 
 /// Leaves the key `k` with the diagnosis FAILING.
 fn fail(store: &TestStore<'_>) {
-    let run = store.run("k").args(["--every", "1h", "false"]);
+    let run = store
+        .run("k")
+        .args(["--every", "1h", "--tries", "9", "false"]);
     run.run().code(1);
 }
 
@@ -129,7 +131,11 @@ fn a_ledger_has_the_diagnosis_that_was_last_sent(store: &TestStore<'_>) {
     store.query(&format!(
         "UPDATE dblock_lock SET host = '{page}' WHERE slot = 1000"
     ));
-    store.run("k").args(["--every", "1h", "true"]).run().code(0);
+    store
+        .run("k")
+        .args(["--every", "1h", "--tries", "9", "true"])
+        .run()
+        .code(0);
     let message = alert();
     assert!(
         message.text().contains("k: RECOVERED from FAILING"),

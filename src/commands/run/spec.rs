@@ -331,7 +331,7 @@ fn epilogue_from(args: &RunOptions, settings: Option<&config::Settings>) -> Epil
 
 fn policy_from(args: &RunOptions) -> RunPolicy {
     let mut policy = RunPolicy {
-        tries: args.tries,
+        tries: tries_from(args),
         grace: args.grace,
         at_most_once: args.at_most_once,
         latest_start: args.lock.wait.flatten(),
@@ -345,6 +345,16 @@ fn policy_from(args: &RunOptions) -> RunPolicy {
         policy.preferred_host = Preference::names(hosts).next().map(str::to_owned);
     }
     policy
+}
+
+/// Returns the limit of failed runs for one due time. By default there is no retry, as under cron.
+fn tries_from(args: &RunOptions) -> Option<u16> {
+    match args.tries {
+        // That option is the stricter limit, so a skipping host should name it.
+        None if args.at_most_once => None,
+        None => Some(1),
+        given => given,
+    }
 }
 
 /// Returns the given options to warn about if `--reentrant` runs the command under the lease of an

@@ -257,6 +257,15 @@ impl Event {
 }
 
 impl Job {
+    /// Returns how many of its runs may fail for one due time, unless `--at-most-once` decides that.
+    pub(super) fn effective_tries(&self) -> Option<u16> {
+        if self.at_most_once {
+            self.tries
+        } else {
+            self.tries.or(Some(1))
+        }
+    }
+
     /// Returns its command in the crontab.
     pub(super) fn words(&self) -> Vec<String> {
         let every = if self.is_interval {

@@ -20,7 +20,7 @@ type Feature = fn(&mut Draft);
 const TRAITS: &[(u32, Feature)] = &[
     (3, Draft::make_script),
     (15, |it| it.job().is_interval = true),
-    (20, |it| it.job().tries = Some(it.pick(&[1, 1, 2]))),
+    (20, |it| it.job().tries = Some(it.pick(&[1, 2, 100]))),
     (25, |it| it.job().at_most_once = true),
     (25, |it| it.job().wait = Some(it.part_of_period(&[24, 12, 6]))),
     (12, |it| it.job().grace = Some(it.period() * it.pick(&[1, 2, 8]) / 4)),

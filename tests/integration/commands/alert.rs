@@ -32,7 +32,7 @@ on_fleets_with_one_clock!(
 
 /// The tests share some servers, so each watches only its own keys.
 const ALERT: &str = "alert --match \"$K*\"";
-const HOURLY: &str = "--every 1h";
+const HOURLY: &str = "--every 1h --tries 9";
 
 impl Fleet<'_> {
     #[track_caller]

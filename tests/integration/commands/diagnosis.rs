@@ -118,7 +118,7 @@ fn a_command_that_was_not_recorded_exactly_is_not_offered() {
     for word in ["https://u:hush@127.0.0.1/", "two\nlines", &"x".repeat(300)] {
         store
             .run("k")
-            .args(["--every", "1h", "--", "false", word])
+            .args(["--every", "1h", "--tries", "3", "--", "false", word])
             .run()
             .code(1);
         let card = shows(

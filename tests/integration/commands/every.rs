@@ -12,7 +12,8 @@ use crate::support::store::TestStore;
 on_sql_stores!(
     slow_each_tick_has_one_success_whatever_hosts_and_clocks_do,
     a_tick_is_not_lost_with_the_host_that_runs_it,
-    a_job_that_fails_is_run_by_the_next_host,
+    a_job_that_fails_is_not_retried_by_default,
+    a_job_that_fails_is_run_by_the_next_host_if_it_has_a_try_left,
     a_job_that_was_told_to_stop_is_run_by_the_next_host,
     a_job_whose_output_was_lost_is_run_by_the_next_host,
     timing_many_hosts_run_it_once,
@@ -76,7 +77,7 @@ fn a_tick_is_not_lost_with_the_host_that_runs_it(store: &TestStore) {
     assert_eq!(printed.concat(), "ran\n");
 }
 
-fn a_job_that_fails_is_run_by_the_next_host(store: &TestStore) {
+fn a_job_that_fails_is_not_retried_by_default(store: &TestStore) {
     let gate = store.gate();
     let mut first = host(store, &format!("echo $$; {}; exit 3", gate.wait()));
     first.job();
@@ -84,13 +85,29 @@ fn a_job_that_fails_is_run_by_the_next_host(store: &TestStore) {
     store.wait_until_reached_by(&second);
     gate.open();
     first.wait().code(3).quiet();
+    second.wait().code(75).stdout("");
+    host(store, "echo ran").wait().code(75).stdout("");
+}
+
+fn a_job_that_fails_is_run_by_the_next_host_if_it_has_a_try_left(store: &TestStore) {
+    let host = |job: &str| {
+        let run = store.run("k").args(["--every=1h", "--tries=2", "--ttl=4s"]);
+        run.job(job).start()
+    };
+    let gate = store.gate();
+    let mut first = host(&format!("echo $$; {}; exit 3", gate.wait()));
+    first.job();
+    let second = host("echo ran");
+    store.wait_until_reached_by(&second);
+    gate.open();
+    first.wait().code(3).quiet();
     second.wait().code(0).quiet().stdout("ran\n");
-    host(store, "echo ran").wait().code(0).quiet().stdout("");
+    host("echo ran").wait().code(0).quiet().stdout("");
 }
 
 fn a_job_that_was_told_to_stop_is_run_by_the_next_host(store: &TestStore) {
     for (key, options, status) in [
-        ("every", "--every=1h --tries=1", 0),
+        ("every", "--every=1h", 0),
         ("accepted", "--every=1h --success-exit=3", 3),
         ("once", "--once-per=1h", 0),
     ] {
@@ -111,9 +128,9 @@ fn a_job_whose_output_was_lost_is_run_by_the_next_host(store: &TestStore) {
     // The last sink is a pipe whose reader has gone.
     let closed = "mkfifo $FIFO; exec 4<>$FIFO 5>$FIFO 4<&-";
     for (key, option, sink) in [
-        ("every", "--every=1h", "exec 5>/dev/full"),
+        ("every", "--every=1h --tries=2", "exec 5>/dev/full"),
         ("once", "--once-per=1h", "exec 5>/dev/full"),
-        ("pipe", "--every=1h", closed),
+        ("pipe", "--every=1h --tries=2", closed),
     ] {
         let run = format!(
             "dblock run -k {key} {option} --ttl 1m --keep-output \

@@ -20,7 +20,7 @@ use crate::support::wait;
 on_every_fleet!(
     each_ending_leads_to_what_the_manual_says,
     a_second_interruption_uses_up_a_try,
-    a_second_start_under_tries_is_reported_once,
+    a_second_start_is_reported_once,
     an_interrupted_only_run_is_critical,
 );
 
@@ -142,26 +142,26 @@ fn each_ending_leads_to_what_the_manual_says(fleet: &Fleet) {
         }
     };
     thread::scope(|scope| {
-        for (column, option) in [(1, ""), (2, "--tries 1"), (3, "--at-most-once")] {
+        for (column, option) in [(1, ""), (2, "--tries 2"), (3, "--at-most-once")] {
             scope.spawn(move || play_column(column, option));
         }
     });
 }
 
 fn a_second_interruption_uses_up_a_try(fleet: &Fleet) {
-    let options = format!("{} --tries 1", due_half_a_day_ago());
+    let options = due_half_a_day_ago();
     for _ in 0..2 {
         stop(running(fleet, &options, ENDLESS), SIGTERM);
     }
     fleet.cron(&options, "echo ran").wait().code(75).stdout("");
 }
 
-fn a_second_start_under_tries_is_reported_once(fleet: &Fleet) {
+fn a_second_start_is_reported_once(fleet: &Fleet) {
     if !may_name_hosts() {
         return;
     }
 
-    for (tries, is_reported) in [("", false), ("--tries 1", true)] {
+    for tries in ["", "--tries 2"] {
         let options = format!("{} {tries}", due_half_a_day_ago());
         let fleet = Fleet::at_url(fleet.url.clone());
         stop(running(&fleet, &options, ENDLESS), SIGTERM);
@@ -175,21 +175,16 @@ fn a_second_start_under_tries_is_reported_once(fleet: &Fleet) {
             "{card:?}"
         );
         let printed = fleet.alerts();
-        if is_reported {
-            assert_eq!(printed.len(), 2, "{printed:?}");
-            assert!(
-                printed[0].starts_with("trouble warning RESTARTED. The run due at"),
-                "{printed:?}"
-            );
-            assert!(
-                printed[1].starts_with(
-                    "recovered info RECOVERED from the interruption. The job succeeded"
-                ),
-                "{printed:?}"
-            );
-        } else {
-            assert_eq!(printed, [""; 0]);
-        }
+        assert_eq!(printed.len(), 2, "{printed:?}");
+        assert!(
+            printed[0].starts_with("trouble warning RESTARTED. The run due at"),
+            "{printed:?}"
+        );
+        assert!(
+            printed[1]
+                .starts_with("recovered info RECOVERED from the interruption. The job succeeded"),
+            "{printed:?}"
+        );
         assert_eq!(fleet.alerts(), [""; 0]);
     }
 }

@@ -313,7 +313,10 @@ fn job_and_hook_get_their_due_times(fleet: &Fleet) {
         "echo \"$DBLOCK_DUE,$DBLOCK_LAST_DUE\"",
         fleet.store.file("report"),
     );
-    let line = format!("--every '30 23 * * *' --report {}", report.display());
+    let line = format!(
+        "--every '30 23 * * *' --tries 2 --report {}",
+        report.display()
+    );
     let first = fleet.at("03-26 23:30").cron(&line, print_times).wait();
     first.code(0).stdout("2021-03-26T23:30:00+01:00,\n");
 

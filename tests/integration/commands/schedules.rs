@@ -100,7 +100,7 @@ fn manual_run_keeps_scheduled_run(fleet: &Fleet) {
 fn any_success_ends_the_alarm(fleet: &Fleet) {
     // By the servers' real clocks, it was due about twelve hours ago.
     let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
-    let every = format!("--every 'CRON_TZ=UTC 0 {hour} * * *'");
+    let every = format!("--every 'CRON_TZ=UTC 0 {hour} * * *' --tries 2");
     for repair in ["", &every] {
         fleet.cron(&every, "exit 3").wait().code(3).quiet();
         let alarm = fleet.dblock("status --check --quiet $K").code(2);
@@ -132,11 +132,8 @@ fn statuses_and_tries_limit_the_runs(fleet: &Fleet) {
         statuses.sort_unstable();
         statuses
     };
-    assert_eq!(
-        night("01-03 02:00", "--every 1d --tries 1"),
-        [1, 75, 75, 75]
-    );
-    assert_eq!(night("01-04 02:00", NIGHTLY), [1; 4]);
+    assert_eq!(night("01-03 02:00", "--every 1d"), [1, 75, 75, 75]);
+    assert_eq!(night("01-04 02:00", NIGHTLY), [1, 75, 75, 75]);
     let tries = format!("{NIGHTLY} --tries 2");
     for time in ["01-05 02:00", "01-06 02:00"] {
         assert_eq!(night(time, &tries), [1, 1, 75, 75]);
@@ -187,11 +184,12 @@ fn timing_slow_nothing_piles_up_behind_a_long_run(fleet: &Fleet) {
 }
 
 fn hosts_outside_the_queue_take_over_too(fleet: &Fleet) {
+    let options = format!("{NIGHTLY} --tries 5");
     fleet.at("01-07 02:00");
     for _ in 0..4 {
-        fleet.cron(NIGHTLY, "exit 3").wait().code(3).quiet();
+        fleet.cron(&options, "exit 3").wait().code(3).quiet();
     }
-    let hosts = [(); 3].map(|()| fleet.cron(NIGHTLY, "echo ran"));
+    let hosts = [(); 3].map(|()| fleet.cron(&options, "echo ran"));
     // A host that finds the key taken looks again after three times as long.
     let outputs = hosts.map(|host| host.wait_within(wait::LIMIT * 4).code(0).quiet());
     assert_eq!(outputs.map(|it| it.text().to_owned()).concat(), "ran\n");

@@ -156,15 +156,15 @@ fn no_command_is_suggested_that_would_do_something_else() {
     for (key, line) in [
         (
             "variable",
-            "dblock run -k $K --every 1h -- sh -c 'ls $CACHE/old; false'",
+            "dblock run -k $K --every 1h --tries 2 -- sh -c 'ls $CACHE/old; false'",
         ),
         (
             "input",
-            "dblock run -k $K --every 1h -- grep other <<END\ntext\nEND",
+            "dblock run -k $K --every 1h --tries 2 -- grep other <<END\ntext\nEND",
         ),
         (
             "status",
-            "dblock run -k $K --every 1h --success-exit 24 -- false",
+            "dblock run -k $K --every 1h --tries 2 --success-exit 24 -- false",
         ),
         ("once", "dblock run -k $K --once -- false"),
         ("order", "dblock run -k $K --order 7 -- false"),

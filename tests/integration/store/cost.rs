@@ -18,7 +18,7 @@ fn hourly(store: &TestStore<'_>, key: &str) -> Dblock {
 fn round_trips(store: &TestStore<'_>, key: &str) -> usize {
     let (url, proxy) = store.proxy();
     // On a busy machine, a longer lease may ask whether the server has room.
-    let run = |job| hourly(store, key).args(["--ttl", "9s", "--", job]);
+    let run = |job| hourly(store, key).args(["--tries=2", "--ttl=9s", "--", job]);
     run("false").run().code(1);
     run("true").env("DBLOCK_URL", url).run().code(0).quiet();
     let runs = store.query(&format!(

@@ -89,7 +89,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
         return Some("a run after its due time was resolved");
     }
     // docs/schedules.md#run-a-job-by-hand: a run in a terminal ignores --tries.
-    let tries = usize::from(job.tries.filter(|_| run.by == Starter::Cron)?);
+    let tries = usize::from(job.effective_tries().filter(|_| run.by == Starter::Cron)?);
     let by_cron = || earlier.iter().filter(|it| it.by == Starter::Cron);
     let failures = by_cron()
         .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)

@@ -192,9 +192,9 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     }
 }
 
-/// docs/jobs.md#a-job-that-must-not-run-twice: with `--tries`, an interrupted job runs again, with a warning.
+/// docs/jobs.md#a-job-that-must-not-run-twice: an interrupted job runs again, with a warning.
 fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
-    for pair in truth.runs.windows(2).filter(|_| truth.job.tries.is_some()) {
+    for pair in truth.runs.windows(2) {
         let (first, second) = (pair[0], pair[1]);
         let are_crons = first.by == Starter::Cron && second.by == Starter::Cron;
         let is_restart =

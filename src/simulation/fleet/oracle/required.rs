@@ -58,9 +58,9 @@ fn has_try_left(truth: &Truth<'_>, due: i64, now: i64) -> bool {
     let by_cron = || runs.iter().filter(|run| run.by == Starter::Cron);
     // docs/reference/run.md#interrupted-runs: only the first interruption of a due time costs no try.
     let free = usize::from(by_cron().any(|run| run.end == SimulatedRunState::Interrupted));
-    match truth.job.tries {
+    match truth.job.effective_tries() {
         Some(tries) => by_cron().count() - free < tries.into(),
-        None => runs.is_empty() || !truth.job.at_most_once,
+        None => runs.is_empty(),
     }
 }
 
