@@ -5,11 +5,11 @@ use std::fmt::Display;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use super::environment::variable;
+use super::environment::{secret_values, variable};
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, OuterLease};
 use crate::lock::{Claimant, Key, Owner, fit_to_column};
-use crate::masking::{line_for_job_id, mask};
+use crate::masking::{line_for_job_id, mask_with_values};
 use crate::system::shell;
 use crate::url::{UrlParts, longest_login, split_scheme};
 
@@ -151,7 +151,7 @@ pub(crate) fn is_command_recorded_unchanged(command: &[OsString]) -> bool {
 
 /// Returns a command line that a shell splits into these words, without their passwords.
 fn masked_command_line(words: &[OsString]) -> String {
-    let masked = mask(&to_lossy_strings(words));
+    let masked = mask_with_values(&to_lossy_strings(words), &secret_values());
     let quoted: Vec<_> = masked.iter().map(|word| shell::quote(word)).collect();
     quoted.join(" ")
 }

@@ -10,6 +10,7 @@ use nix::unistd::{User, geteuid};
 
 use super::layer::Layer;
 use super::sourced::{ConfigError, not_utf8};
+use crate::masking::SecretValues;
 use crate::schedule::named_zone;
 use crate::store::Field;
 use crate::system::clock;
@@ -103,6 +104,13 @@ pub(super) fn variable(name: &str) -> Option<OsString> {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| None);
     std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+/// Returns the values that must not be stored with a job's command or output.
+pub(crate) fn secret_values() -> SecretValues {
+    let to_text = |text: OsString| text.to_string_lossy().into_owned();
+    let variables = Environment::from_process().variables.into_iter();
+    SecretValues::from_variables(variables.map(|(name, value)| (to_text(name), to_text(value))))
 }
 
 /// Returns the time zones that cron may use, the likeliest first. Not every cron obeys the

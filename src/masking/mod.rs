@@ -1,4 +1,5 @@
-//! Hides the secrets in a job's command, before it is stored and again when it is shown. Pure.
+//! Hides the secrets in a job's command and output before they are stored, and those in a command
+//! again when it is shown. Pure.
 //!
 //! It knows the usual forms, not every program's: see dblock(1). It reads a script as a shell
 //! would, searches the values of its words, and traces each secret back to the text as it was
@@ -13,6 +14,7 @@
 //! | `arguments.rs`, `position.rs` | what earlier words mean for the next; which word is the program |
 //! | `embedded.rs`, `logins.rs` | secrets inside a word: in a query, a form or JSON; in a URL's login |
 //! | `names.rs`, `inner_words.rs`, `rules.rs` | which names and options stand for a secret |
+//! | `variables.rs` | the values of secret environment variables |
 //! | `spans.rs` | the places of secrets, and the text without them |
 //! | `frozen/` | the masking by which jobs are identified, which never changes |
 //! | `key_tests.rs` | the samples that pin [`has_password`] |
@@ -32,6 +34,7 @@ mod script;
 mod spans;
 #[cfg(test)]
 mod tests;
+mod variables;
 
 use std::mem;
 
@@ -45,6 +48,7 @@ use crate::system::shell;
 
 pub(crate) use frozen::line_for_job_id;
 pub(crate) use logins::{is_url, password_span_after_scheme};
+pub(crate) use variables::SecretValues;
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 8;
@@ -86,20 +90,56 @@ impl Search {
     }
 }
 
-/// Returns the words of a command with `***` in place of each secret.
-pub(crate) fn mask(words: &[String]) -> Vec<String> {
-    mask_words(words, Search::new(Rules::Current))
+/// Returns the words of a command with `***` in place of each secret, and of each of the `values`.
+pub(crate) fn mask_with_values(words: &[String], values: &SecretValues) -> Vec<String> {
+    mask_words(words, values, Search::new(Rules::Current))
 }
 
-fn mask_words(words: &[String], search: Search) -> Vec<String> {
+#[cfg(test)]
+fn mask(words: &[String]) -> Vec<String> {
+    mask_with_values(words, &SecretValues::default())
+}
+
+fn mask_words(words: &[String], values: &SecretValues, search: Search) -> Vec<String> {
     let mut arguments = ArgumentContext::new(Position::default(), search.rules);
     let mut masked = Vec::with_capacity(words.len());
-    for word in words {
-        let secrets = secrets_in_argument(word, word, &arguments, search);
+    for (word, mut secrets) in words.iter().zip(values.find_in_words(words)) {
+        secrets.extend(secrets_in_argument(word, word, &arguments, search));
         masked.push(mask_spans(word, secrets));
         arguments.remember_word(word, word);
     }
     masked
+}
+
+/// Returns a job's output with `***` in place of each secret, and of each of the `values`.
+pub(crate) fn mask_output(text: &str, values: &SecretValues) -> String {
+    let mut secrets = values.find_in_text(text);
+    let mut offset = 0;
+    // Each line is searched alone, so that an apostrophe does not quote the lines after it.
+    for line in text.split('\n') {
+        secrets.extend(shifted(secrets_in_output_line(line), offset));
+        offset += line.len() + 1;
+    }
+    mask_spans(text, secrets)
+}
+
+/// Returns the secrets in a line that may be a message, a command, JSON or a header.
+fn secrets_in_output_line(line: &str) -> Secrets {
+    let search = Search::new(Rules::Current);
+    let mut secrets =
+        secrets_in_parsed_script(line, Certainty::Guessed, Position::default(), search);
+
+    // A command has a header in one argument. `curl -v` prints it as `> Authorization: Bearer X`.
+    let header = line.trim_start_matches(|c: char| !c.is_alphanumeric());
+    let is_header = header
+        .split_once(':')
+        .is_some_and(|(name, _)| name.chars().all(is_name_char));
+    if is_header {
+        let arguments = ArgumentContext::new(Position::default(), search.rules);
+        let found = secrets_in_argument(header, header, &arguments, search);
+        secrets.extend(shifted(found, line.len() - header.len()));
+    }
+    secrets
 }
 
 /// Hides the secrets in a line of text.
@@ -146,7 +186,7 @@ pub(crate) fn shown_command(stored: &str) -> String {
         is_stored: true,
         ..Search::new(Rules::Current)
     };
-    let masked = mask_words(&words, search);
+    let masked = mask_words(&words, &SecretValues::default(), search);
     if masked == words {
         return stored.to_owned();
     }

@@ -1,5 +1,7 @@
 //! What identifies a scheduled job, so that two jobs under one key can be told apart.
 
+use wildmatch::WildMatch;
+
 use crate::lock::{Claimant, fit_to_column};
 use crate::records::{JobIdentity, Origin};
 
@@ -29,6 +31,23 @@ impl JobIdentity {
 
     pub(super) fn is_command_of(&self, who: &Claimant) -> bool {
         Self::new(who, &who.command, self.schema.as_deref()).id == self.id
+            || self.matches_masked_command(who)
+    }
+
+    /// The id covers the secrets that the frozen rules miss, such as the value of a variable. A
+    /// stored command lacks them, so all that can be compared is the text around its masks.
+    fn matches_masked_command(&self, who: &Claimant) -> bool {
+        let other = without_host_and_long_numbers(&who.command, &who.host);
+        let Some((before_mask, _)) = other.split_once("***") else {
+            return false;
+        };
+
+        let own = without_host_and_long_numbers(&self.command, &self.host);
+        match own.strip_suffix('…') {
+            Some(start) if start.contains("***") => other.starts_with(start),
+            Some(start) => start.starts_with(before_mask) || before_mask.starts_with(start),
+            None => WildMatch::new(&other).matches(&own),
+        }
     }
 
     /// Returns the name of the program, as far as the shortened command shows it.
@@ -167,5 +186,26 @@ mod tests {
     fn short_numbers_and_directories_change_the_job_id() {
         assert_ne!(id("a", "sync --shard 1"), id("a", "sync --shard 2"));
         assert_ne!(id("a", "/srv/staging/run"), id("a", "/srv/prod/run"));
+    }
+
+    #[test]
+    fn a_job_knows_its_command_with_the_value_of_a_variable_masked() {
+        let stored = |command: &str| Claimant {
+            host: "web-1".to_owned(),
+            command: command.to_owned(),
+            ..Claimant::default()
+        };
+        for end in ["", " --and many more arguments than a record has room for"] {
+            let typed = format!("call https://h/tulipxqz{end}");
+            let masked = stored(&format!("call https://h/***{end}"));
+            let other = stored(&format!("fetch https://h/***{end}"));
+
+            // An earlier version has stored the command with the value.
+            for who in [&masked, &stored(&typed)] {
+                let job = JobIdentity::new(who, &typed, None);
+                assert!(job.is_command_of(&masked), "{job:?}");
+                assert!(!job.is_command_of(&other), "{job:?}");
+            }
+        }
     }
 }

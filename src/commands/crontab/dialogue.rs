@@ -215,7 +215,7 @@ impl Dialogue {
         self.say(
             "with --keep-output, 'dblock status' shows why a job has failed: the store keeps the \
              last 4 KiB of its output. Everyone who can read the store's history or gets the \
-             alerts can then read that output, including any secrets in it",
+             alerts can then read it. Only the secrets that dblock recognises are masked",
         );
         self.choose(
             "Keep the output of failed jobs?",

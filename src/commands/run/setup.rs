@@ -110,7 +110,7 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
     host::check_can_run_job()?;
 
     let (capture, pipes) = if spec.keep_output || spec.output_on_failure {
-        let (capture, pipes) = Capture::fork(spec.output_on_failure)
+        let (capture, pipes) = Capture::fork(spec.output_on_failure, &config::secret_values())
             .context("cannot start the process that captures the job's output")?;
         (Some(capture), Some(pipes))
     } else {

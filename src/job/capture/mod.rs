@@ -20,6 +20,7 @@ use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 
 pub(crate) use self::pump::{Faults, OutputReport};
+use crate::masking::SecretValues;
 use crate::system::fork::{self, Channel};
 
 /// dblock's end of `lock-output`.
@@ -48,7 +49,7 @@ impl Pipes {
 impl Capture {
     /// Forks `lock-output`. Call it while there is one thread, and before the guard is
     /// forked, so that it does not count as a process of the job.
-    pub(crate) fn fork(holds_back: bool) -> io::Result<(Self, Pipes)> {
+    pub(crate) fn fork(holds_back: bool, secrets: &SecretValues) -> io::Result<(Self, Pipes)> {
         let (stdout_reader, stdout) = pipe()?;
         // Only a single pipe keeps the order of both streams.
         let (stderr_reader, stderr) = if stdout_and_stderr_are_same_file() {
@@ -61,7 +62,12 @@ impl Capture {
 
         let (channel, theirs) = Channel::pair()?;
         let (process, (channel, pipes)) = fork::spawn(c"lock-output", (channel, pipes), |_| {
-            pump::run(theirs, [Some(stdout_reader), stderr_reader], holds_back)
+            pump::run(
+                theirs,
+                [Some(stdout_reader), stderr_reader],
+                holds_back,
+                secrets,
+            )
         })?;
         Ok((Self { process, channel }, pipes))
     }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::backlog::{Backlog, Piece};
 use super::tail::Tail;
+use crate::masking::SecretValues;
 use crate::system::fork::{self, Channel};
 
 /// One read of this size empties a pipe, even an enlarged one (pipe(7), pipe-max-size).
@@ -19,7 +20,7 @@ const WHOLE_PIPE: usize = 1 << 20;
 /// The messages that `lock-output` sends after the job ends, in this order.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum OutputReport {
-    /// The last lines, sanitised for storage.
+    /// The last lines, without control characters and secrets.
     Tail(String),
     /// All of the job's output has been written or discarded.
     Done(Faults),
@@ -67,6 +68,7 @@ pub(super) fn run(
     channel: Channel,
     pipes: [Option<PipeReader>; 2],
     holds_back: bool,
+    secrets: &SecretValues,
 ) -> io::Result<()> {
     fork::become_group_leader_and_subreaper()?;
 
@@ -79,6 +81,7 @@ pub(super) fn run(
         channel: Some(channel),
         pipes,
         outlets: [Some(stdout), Some(stderr)],
+        tail: Tail::new(secrets),
         buffer: vec![0; WHOLE_PIPE],
         ..Pump::default()
     };

@@ -1,31 +1,48 @@
-//! The last lines of a job's output, as plain text. Pure.
+//! The last lines of a job's output, as plain text without secrets. Pure.
+
+use crate::masking::{SecretValues, mask_output};
 
 /// The maximum length of the tail, in bytes.
 const TAIL_BYTES_MAX: usize = 4096;
 /// The number of raw bytes to keep, allowing for colour codes and progress bars.
 const RAW_BYTES_MAX: usize = 4 * TAIL_BYTES_MAX;
 
-#[derive(Debug, Default)]
-pub(super) struct Tail(Vec<u8>);
+#[derive(Default)]
+pub(super) struct Tail {
+    bytes: Vec<u8>,
+    /// Whether earlier output has been dropped.
+    is_cut: bool,
+    secrets: SecretValues,
+}
 
 impl Tail {
+    pub(super) fn new(secrets: &SecretValues) -> Self {
+        Self {
+            secrets: secrets.transformed(plain_text),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn push(&mut self, bytes: &[u8]) {
-        self.0.extend_from_slice(bytes);
-        if self.0.len() > 2 * RAW_BYTES_MAX {
-            self.0.drain(..self.0.len() - RAW_BYTES_MAX);
+        self.bytes.extend_from_slice(bytes);
+        if self.bytes.len() > 2 * RAW_BYTES_MAX {
+            self.bytes.drain(..self.bytes.len() - RAW_BYTES_MAX);
+            self.is_cut = true;
         }
     }
 
     /// Returns the last lines that fit, without a trailing newline.
     pub(super) fn lines(&self) -> String {
-        let lines: Vec<_> = String::from_utf8_lossy(&self.0)
-            .lines()
-            .map(visible_text)
-            .collect();
-        let text = lines.join("\n");
-        let text = text.trim_matches('\n');
+        // Mask before shortening, which could separate a secret from its name.
+        let masked = |raw: &str| mask_output(&plain_text(raw), &self.secrets);
+        let raw = String::from_utf8_lossy(&self.bytes);
+        let text = masked(&raw);
         if text.len() <= TAIL_BYTES_MAX {
-            return text.to_owned();
+            return match raw.split_once(['\n', '\r']) {
+                // The first line has lost its beginning, and perhaps the name of a secret.
+                Some((_, whole_lines)) if self.is_cut => masked(whole_lines),
+                _ => text,
+            };
         }
 
         // `get` fails in the middle of a character, so this cuts at the next boundary.
@@ -38,6 +55,11 @@ impl Tail {
             _ => end.to_owned(),
         }
     }
+}
+
+fn plain_text(raw: &str) -> String {
+    let lines: Vec<_> = raw.lines().map(visible_text).collect();
+    lines.join("\n").trim_matches('\n').to_owned()
 }
 
 /// Returns a line without control characters and sequences (ECMA-48), and only the last
@@ -80,7 +102,7 @@ mod tests {
     fn lines(output: &[u8]) -> String {
         let mut tail = Tail::default();
         output.chunks(7).for_each(|chunk| tail.push(chunk));
-        assert!(tail.0.len() <= 2 * RAW_BYTES_MAX);
+        assert!(tail.bytes.len() <= 2 * RAW_BYTES_MAX);
         tail.lines()
     }
 
@@ -96,6 +118,46 @@ mod tests {
         ] {
             assert_eq!(lines(output), kept);
         }
+    }
+
+    #[test]
+    fn secrets_are_masked_and_the_rest_is_kept() {
+        for line in [
+            "can't reach postgres://shop:SECRET@db/shop: it's down",
+            "+ PGPASSWORD=SECRET psql -h db",
+            "+ mysql -pSECRET shop",
+            "+ curl -H 'Authorization: SECRET' https://example.org/",
+            "> Authorization: SECRET",
+            "  password: SECRET",
+            r#"sent {"user": "me", "password": "SECRET", "page": 2}"#,
+            "GET /orders?token=SECRET&page=2 failed",
+            "error: invalid token, and no password was given",
+        ] {
+            let output = format!("it's late\n{line}\nthat's all");
+            let kept = lines(output.replace("SECRET", "tulip\x1b[1m4711").as_bytes());
+            assert_eq!(kept, output.replace("SECRET", "***"));
+        }
+    }
+
+    #[test]
+    fn a_value_of_several_lines_is_masked() {
+        let key = "BEGIN KEY\r\n\ttulip4711\r\nEND KEY\r\n";
+        let secrets = SecretValues::from_variables([("DEPLOY_KEY".into(), key.into())]);
+        let mut tail = Tail::new(&secrets);
+        tail.push(format!("bad key {key}giving up").as_bytes());
+        assert_eq!(tail.lines(), "bad key ***\ngiving up");
+    }
+
+    #[test]
+    fn no_cut_separates_a_secret_from_its_name() {
+        let long_line = format!("password=tulip4711 {}", "x".repeat(TAIL_BYTES_MAX - 10));
+        assert!(!lines(long_line.as_bytes()).contains("4711"));
+
+        let mut tail = Tail::default();
+        let padding = "\r".repeat(RAW_BYTES_MAX - "tulip4711\nend".len());
+        tail.push(&[b'\n'; 2 * RAW_BYTES_MAX]);
+        tail.push(format!("password=tulip4711\n{padding}end").as_bytes());
+        assert_eq!(tail.lines(), "end");
     }
 
     #[test]
