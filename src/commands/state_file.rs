@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
 
-use super::destination::write_and_rename;
+use super::destination::{Access, write_and_rename};
 use crate::config;
 
 pub(super) struct StateFile {
@@ -101,7 +101,7 @@ fn write_line(path: &Path, line: &str) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
-    write_and_rename(path, &format!("{line}\n"))
+    write_and_rename(path, &format!("{line}\n"), Access::ByUmask)
 }
 
 /// Reads a file only if this user owns it. In a shared directory, another user's file must not
