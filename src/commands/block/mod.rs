@@ -18,10 +18,14 @@ use crate::crontab;
 use crate::exit::{Exit, Status};
 use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
 use crate::output::text::list_first_names;
-use crate::output::{self, Console, command_for_key};
+use crate::output::{self, Console, Suggester, command_for_key};
 use crate::records::Ledger;
 use crate::schedule;
 use crate::store::StoreError;
+
+/// The command that is stored with the blocks of `--match`. A block that was set by name has none,
+/// and neither has any block of version 0.2.11 or older.
+const PATTERN_COMMAND: [&str; 3] = ["dblock", "block", "--match"];
 
 pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> Result<Exit, Error> {
     if let Some(pattern) = &args.r#match {
@@ -138,7 +142,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     let (kept, blocked): (Vec<&Key>, Vec<&Key>) = keys
         .iter()
         .partition(|key| has_longer_block(overview.rows_of(key), args.length));
-    let claimant = config::claimant(&[], args.reason.clone());
+    let claimant = config::claimant(&PATTERN_COMMAND.map(Into::into), args.reason.clone());
     for (done, key) in blocked.iter().enumerate() {
         block_key(&mut session, key, args.length, &claimant)
             .with_context(|| format!("only {done} of {} keys could be blocked", blocked.len()))?;
@@ -190,15 +194,19 @@ fn has_longer_block(rows: &[Holder], duration: Option<Duration>) -> bool {
         .any(|block| block.has_no_end() || duration.is_some_and(|length| block.remaining > length))
 }
 
+/// Ends a maintenance. A job that somebody has stopped until further notice stays blocked.
 fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
     let console = session.console;
     let mut blocked = Vec::new();
+    let mut kept = Vec::new();
     for_each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
-        if row.state == State::Blocked {
+        if must_be_unblocked_by_name(&row) {
+            kept.push(row.grant.key);
+        } else if row.state == State::Blocked {
             blocked.push(row.grant.key);
         }
     })?;
-    if blocked.is_empty() {
+    if blocked.is_empty() && kept.is_empty() {
         console.warn(&format_args!("no blocked key matches '{pattern}'"));
         return Ok(Status::NotHeld.into());
     }
@@ -207,8 +215,36 @@ fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
         unblock_key(&mut session, key)
             .with_context(|| format!("only {done} of {} keys could be unblocked", blocked.len()))?;
     }
+
     print_keys_in_state(console, "no longer blocked", &blocked);
-    Ok(Exit::SUCCESS)
+    if !kept.is_empty() {
+        console.warn(&describe_kept_blocks(&kept));
+    }
+    Ok(if blocked.is_empty() {
+        Status::NotHeld.into()
+    } else {
+        Exit::SUCCESS
+    })
+}
+
+fn must_be_unblocked_by_name(row: &Holder) -> bool {
+    row.has_no_end() && row.claimant.command != PATTERN_COMMAND.join(" ")
+}
+
+fn describe_kept_blocks(keys: &[Key]) -> String {
+    let why = "until further notice, by name or by an older dblock";
+    match keys {
+        [key] => format!(
+            "\"{key}\" stays blocked: it was blocked {why}; to unblock it, run '{}'",
+            command_for_key("unblock", key)
+        ),
+        _ => format!(
+            "{} keys stay blocked: {}. They were blocked {why}; to unblock one, run '{}'",
+            keys.len(),
+            list_first_names(keys),
+            Suggester::current().command("unblock KEY")
+        ),
+    }
 }
 
 fn block_key(

@@ -8,6 +8,7 @@ use crate::support::wait;
 
 on_every_fleet!(
     a_pattern_blocks_the_known_keys_and_shortens_no_block,
+    a_pattern_unblocks_all_but_what_was_stopped_by_name,
     cron_mails_a_block_with_an_end_once,
     wait_returns_when_the_job_has_ended_or_names_it,
     a_blocked_command_does_not_make_a_finished_job_run_again,
@@ -61,11 +62,36 @@ fn a_pattern_blocks_the_known_keys_and_shortens_no_block(fleet: &Fleet) {
     run(".other").code(0);
 
     let unblock = || fleet.dblock("unblock --match \"$K-*\"");
+    let by_name = format!("'dblock unblock {key}-b'");
     unblock()
         .code(0)
-        .one_line(&["3 keys are no longer blocked"]);
+        .says(&["2 keys are no longer blocked", "stays blocked", &by_name]);
+    run("-b").code(75).one_line(&["broken"]);
+    unblock().code(77).one_line(&["stays blocked"]);
+    fleet.dblock("unblock $K-b").code(0);
+    run("-b").code(0);
     unblock().code(77).one_line(&["no blocked key matches"]);
     run("-a").code(0);
+}
+
+fn a_pattern_unblocks_all_but_what_was_stopped_by_name(fleet: &Fleet) {
+    let run = |name, options| fleet.dblock(&format!("run {options} --key $K-{name} true"));
+    for name in ["before", "during", "timed", "other"] {
+        run(name, "--every 1d").code(0);
+    }
+
+    fleet.dblock("block $K-before").code(0);
+    fleet.dblock("block --match \"$K-*\"").code(0);
+    fleet.dblock("block $K-during").code(0);
+    fleet.dblock("block $K-timed --for 1h").code(0);
+    fleet
+        .dblock("unblock --match \"$K-*\"")
+        .code(0)
+        .says(&["2 keys are no longer blocked", "2 keys stay blocked"]);
+
+    for (name, status) in [("before", 75), ("during", 75), ("timed", 0), ("other", 0)] {
+        run(name, "").code(status);
+    }
 }
 
 #[test]
