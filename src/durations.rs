@@ -67,6 +67,57 @@ pub fn positive_duration(text: &str) -> Result<Duration, String> {
     Ok(parsed)
 }
 
+/// How long history entries are kept.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum HistoryKeep {
+    Unset,
+    For(Duration),
+    /// A large number without a unit. `dblock gc` reads it as seconds, but runs delete nothing,
+    /// because the unit is in doubt.
+    Doubtful(Duration),
+    /// A bare number that is far likelier to mean days than seconds. Nothing acts on it.
+    Ambiguous,
+}
+
+impl HistoryKeep {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let keep = parse_retention(text)?;
+        Ok(if is_ambiguous_retention(text) {
+            Self::Ambiguous
+        } else if lacks_unit(text) {
+            Self::Doubtful(keep)
+        } else {
+            Self::For(keep)
+        })
+    }
+
+    /// Returns the age at which runs delete entries. The default is long because a host
+    /// cannot know the `--keep` of a `dblock gc` on another host.
+    pub(crate) fn max_age_for_runs(&self) -> Duration {
+        match self {
+            Self::Unset => Duration::from_secs(731 * 86_400),
+            Self::For(keep) => *keep,
+            Self::Doubtful(_) | Self::Ambiguous => FOREVER,
+        }
+    }
+
+    /// Returns the age at which `dblock gc` deletes entries.
+    pub(crate) fn max_age_for_gc(&self) -> Duration {
+        match self {
+            Self::Unset => Duration::from_secs(90 * 86_400),
+            Self::For(keep) | Self::Doubtful(keep) => *keep,
+            Self::Ambiguous => FOREVER,
+        }
+    }
+}
+
+/// Returns whether a retention is [`HistoryKeep::Ambiguous`].
+pub(crate) fn is_ambiguous_retention(text: &str) -> bool {
+    text.trim()
+        .parse::<f64>()
+        .is_ok_and(|number| number < 1000.0)
+}
+
 /// Parses how long to keep the history.
 pub(crate) fn parse_retention(text: &str) -> Result<Duration, String> {
     if text.trim().eq_ignore_ascii_case("forever") {

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use super::StoreArgs;
 use super::values::{parse_key, parse_ttl, parse_up_to_a_month, parse_up_to_a_year};
-use crate::durations::parse_retention;
+use crate::durations::HistoryKeep;
 use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Args)]
@@ -137,8 +137,8 @@ impl KeyArgs {
 #[derive(Debug, Args)]
 pub struct GcArgs {
     /// How long to keep the history, such as 30d or forever; default: history-keep, or 90d
-    #[arg(long, value_name = "D", value_parser = parse_retention)]
-    pub keep: Option<Duration>,
+    #[arg(long, value_name = "D", value_parser = HistoryKeep::parse)]
+    pub(crate) keep: Option<HistoryKeep>,
     #[command(flatten)]
     pub store: StoreArgs,
 }

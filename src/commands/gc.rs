@@ -6,7 +6,7 @@ use anyhow::Error;
 
 use super::session::Session;
 use crate::cli::GcArgs;
-use crate::config::HistoryKeep;
+use crate::durations::HistoryKeep;
 use crate::exit::Exit;
 use crate::output::{self, ProgressLine};
 use crate::store::Feature;
@@ -17,16 +17,19 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let settings = session.settings()?;
-    let keep = args.keep.unwrap_or(settings.history_keep.max_age_for_gc());
+    let (source, wanted) = match &args.keep {
+        Some(keep) => ("--keep", keep),
+        None => ("history-keep", &settings.history_keep),
+    };
+    let keep = wanted.max_age_for_gc();
 
     let kept_by_runs = settings.history_keep.max_age_for_runs();
     let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
-    let lacks_unit = args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous;
-    if has_history && lacks_unit {
-        session.console.warn(
-            &"warning: no history will be deleted, because history-keep has no unit; add one, \
-                such as 90d for days or 90s for seconds",
-        );
+    if has_history && *wanted == HistoryKeep::Ambiguous {
+        session.console.warn(&format_args!(
+            "warning: no history will be deleted, because {source} has no unit; add one, such as \
+             90d for days or 90s for seconds"
+        ));
     } else if has_history && keep > kept_by_runs {
         session.console.advise(&format_args!(
             "if history trimming is enabled for this store, 'dblock run' deletes entries after \

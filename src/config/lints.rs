@@ -7,9 +7,8 @@ use std::path::Path;
 use super::defaults::RUN;
 use super::file::{ConfigFile, FileEntry};
 use super::key_lints::check_key_pattern;
-use super::settings::is_ambiguous_history_keep;
 use crate::cli::values::takes_duration;
-use crate::durations::{advice_on_months, lacks_unit};
+use crate::durations::{advice_on_months, is_ambiguous_retention, lacks_unit};
 use crate::store::{Address, Field, Login, Secret};
 use crate::system::files::expand_home;
 use crate::url::{self, UrlParts};
@@ -43,13 +42,16 @@ pub(super) fn check_duration_entry(entry: &FileEntry) -> Option<String> {
 pub(super) fn check_duration(name: &str, text: &str) -> Option<String> {
     let text = text.trim();
     match name {
-        "history-keep" if is_ambiguous_history_keep(text) => Some(format!(
+        "history-keep" if is_ambiguous_retention(text) => Some(format!(
             "{text} has no unit, so neither 'dblock run' nor 'dblock gc' deletes any history; use \
              {text}d for days or {text}s for seconds"
         )),
         "history-keep" if lacks_unit(text) => Some(format!(
             "{text} has no unit, so 'dblock gc' reads it as seconds and 'dblock run' does not \
              delete any history; use {text}d for days or {text}s for seconds"
+        )),
+        "keep" if is_ambiguous_retention(text) => Some(format!(
+            "{text} has no unit; use {text}d for days or {text}s for seconds"
         )),
         "keep" if lacks_unit(text) => Some(format!(
             "{text} has no unit, so it is read as seconds; use {text}d for days or {text}s for \

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::file::ConfigFile;
 use super::layer::Layer;
 use super::sourced::ConfigError;
-use crate::durations;
+use crate::durations::HistoryKeep;
 use crate::store::{Address, Endpoint, Field, Limits, PasswordCommand, ReplicaReads, Store};
 
 /// The result of merging all sources.
@@ -75,57 +75,10 @@ pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'s
     }
 }
 
-/// How long history entries are kept.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum HistoryKeep {
-    Unset,
-    For(Duration),
-    /// A large number without a unit. `dblock gc` reads it as seconds, but runs delete nothing,
-    /// because the unit is in doubt.
-    Doubtful(Duration),
-    /// A bare number that is far likelier to mean days than seconds. Nothing acts on it.
-    Ambiguous,
-}
-
-impl HistoryKeep {
-    pub(super) fn from_file(file: &ConfigFile) -> Result<Self, ConfigError> {
-        let Some(entry) = file.get("history-keep") else {
-            return Ok(Self::Unset);
-        };
-        let keep = durations::parse_retention(&entry.text)
-            .map_err(|why| entry.invalid_value_error(why))?;
-        Ok(if is_ambiguous_history_keep(&entry.text) {
-            Self::Ambiguous
-        } else if durations::lacks_unit(&entry.text) {
-            Self::Doubtful(keep)
-        } else {
-            Self::For(keep)
-        })
-    }
-
-    /// Returns the age at which runs delete entries. The default is long because a host
-    /// cannot know the `--keep` of a `dblock gc` on another host.
-    pub(crate) fn max_age_for_runs(&self) -> Duration {
-        match self {
-            Self::Unset => Duration::from_secs(731 * 86_400),
-            Self::For(keep) => *keep,
-            Self::Doubtful(_) | Self::Ambiguous => durations::FOREVER,
-        }
-    }
-
-    /// Returns the age at which `dblock gc` deletes entries.
-    pub(crate) fn max_age_for_gc(&self) -> Duration {
-        match self {
-            Self::Unset => Duration::from_secs(90 * 86_400),
-            Self::For(keep) | Self::Doubtful(keep) => *keep,
-            Self::Ambiguous => durations::FOREVER,
-        }
-    }
-}
-
-/// Returns whether a value of `history-keep` is [`HistoryKeep::Ambiguous`].
-pub(super) fn is_ambiguous_history_keep(text: &str) -> bool {
-    text.trim()
-        .parse::<f64>()
-        .is_ok_and(|number| (1.0..1000.0).contains(&number))
+/// Returns the setting `history-keep`.
+pub(super) fn history_keep(file: &ConfigFile) -> Result<HistoryKeep, ConfigError> {
+    let Some(entry) = file.get("history-keep") else {
+        return Ok(HistoryKeep::Unset);
+    };
+    HistoryKeep::parse(&entry.text).map_err(|why| entry.invalid_value_error(why))
 }

@@ -12,7 +12,7 @@ use super::environment::Environment;
 use super::file::{ConfigFile, FileCache, FoundFile, SharedFile, writable_file_for_caller};
 use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
-use super::settings::{HistoryKeep, Settings};
+use super::settings::{Settings, history_keep};
 use super::sourced::{ConfigError, Sourced, invalid_value, not_utf8};
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
@@ -266,7 +266,7 @@ impl Sources {
             advice,
             connect_timeout,
             history: file.get("history").is_none_or(|entry| entry.is_true()),
-            history_keep: HistoryKeep::from_file(file)?,
+            history_keep: history_keep(file)?,
             schema: merged.schema.clone(),
             password_command,
             endpoint: address.endpoint().map(Into::into).map_err(|why| {
@@ -403,6 +403,7 @@ mod tests {
     use std::fs;
 
     use super::*;
+    use crate::durations::HistoryKeep;
 
     fn args() -> StoreArgs {
         StoreArgs {

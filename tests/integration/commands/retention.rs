@@ -257,11 +257,25 @@ fn gc_keeps_the_history_if_a_small_number_in_a_file_has_no_unit() {
         shown.one_line(&["config.toml", "nor 'dblock gc'", "90d"]);
     }
     configured()
-        .args(["gc", "--keep", "90"])
+        .args(["gc", "--keep", "90s"])
         .run()
         .code(0)
         .quiet();
     assert_eq!(left(&store), ["3"]);
+}
+
+#[test]
+fn gc_keeps_the_history_if_a_small_number_after_keep_has_no_unit() {
+    let store = TestStore::embedded();
+    fill(&store, [("k", 0, 200 * DAY), ("k", 0, DAY), ("k", 0, 0)]);
+    let gc = |keep| store.dblock().args(["gc", "--keep", keep]).run().code(0);
+    for number in ["0.5", "90", "999"] {
+        gc(number).one_line(&["no history will be deleted", "--keep has no unit", "90d"]);
+    }
+    assert_eq!(left(&store), ["1", "2", "3"]);
+
+    gc("90d").quiet();
+    assert_eq!(left(&store), ["2", "3"]);
 }
 
 #[test]
