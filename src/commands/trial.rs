@@ -36,15 +36,13 @@ const OWN_TTL: Duration = Duration::from_secs(30);
 /// Acquires, renews and releases a lease on a unique key. Returns `None` if the server grants
 /// nothing yet, as just after a restart.
 pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
-    let owner = Owner::generate();
-    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable_error)?;
     let ttl = Ttl::new(OWN_TTL).map_err(unavailable_error)?;
     let request = Request {
-        key,
+        key: Key::for_trial(),
         slot: 0,
         ttl,
         terms: Terms::default(),
-        owner,
+        owner: Owner::generate(),
         former: Vec::new(),
         yields: false,
         kind: Kind::Acquire,

@@ -132,7 +132,7 @@ impl Overview {
         self.schedules = schedules;
 
         let mut diagnoses = BTreeMap::new();
-        for key in self.keys() {
+        for key in self.keys().into_iter().filter(|key| !key.is_for_trial()) {
             if let Some(diagnosis) = diagnose(self.facts(key)) {
                 diagnoses.insert(key.clone(), diagnosis);
             }

@@ -79,6 +79,11 @@ impl Holder {
         }
     }
 
+    /// Returns whether somebody should learn that this lease has expired without a release.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.state == State::Expired && !self.grant.key.is_for_trial()
+    }
+
     /// Returns whether this is a block that lasts until it is removed.
     pub(crate) fn has_no_end(&self) -> bool {
         self.state == State::Blocked && self.remaining > Duration::from_secs(100 * 366 * 86_400)

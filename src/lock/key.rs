@@ -9,6 +9,9 @@ use thiserror::Error;
 /// The maximum key length, in bytes of UTF-8. Fits every store's `lock_key` column.
 pub const KEY_MAX_BYTES: usize = 255;
 
+/// How the key of a test lease begins. A UUID follows. Every version uses this form.
+const TRIAL_PREFIX: &str = "dblock-doctor-";
+
 /// The name of a lock.
 ///
 /// 1 to 255 bytes of UTF-8, without control characters or surrounding whitespace. Keys are
@@ -65,6 +68,19 @@ impl Key {
     #[must_use]
     pub fn from_store(text: String) -> Self {
         Self(text)
+    }
+
+    /// Returns a new key for the test lease of `dblock doctor`.
+    pub(crate) fn for_trial() -> Self {
+        Self(format!("{TRIAL_PREFIX}{}", uuid::Uuid::new_v4()))
+    }
+
+    /// Returns whether this is the key of a test lease. An outage can leave one behind, which says
+    /// nothing about any job or host.
+    pub(crate) fn is_for_trial(&self) -> bool {
+        self.0
+            .strip_prefix(TRIAL_PREFIX)
+            .is_some_and(|id| uuid::Uuid::try_parse(id).is_ok())
     }
 
     /// Returns the key's text.

@@ -140,6 +140,7 @@ mod commands {
     mod retention;
     mod retire;
     mod run;
+    mod safe_defaults;
     mod schedules;
     mod services;
     mod sick_host;

@@ -84,7 +84,8 @@ impl RowFilter {
     }
 
     pub(in crate::commands) fn shows_key(&self, key: &Key) -> bool {
-        if !self.keys.is_empty() && !self.keys.contains(key) {
+        let is_other_key = !self.keys.is_empty() && !self.keys.contains(key);
+        if is_other_key || key.is_for_trial() {
             return false;
         }
         self.pattern

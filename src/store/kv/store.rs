@@ -615,7 +615,8 @@ impl<C: KvBackend> Admin for KvStore<C> {
             let (removed, _) =
                 self.decide_and_apply(&snapshot.key, |latest| plan_sweep(latest, &stale_waiters))?;
 
-            let expired = rules::holders(&removed, snapshot.now_for_rules());
+            let mut expired = rules::holders(&removed, snapshot.now_for_rules());
+            expired.retain(Holder::is_abandoned);
             swept.closed += (removed.len() - expired.len()) as u64;
             swept.waiters += stale_waiters.len() as u64;
             swept.expired.extend(expired);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use super::optional_columns::read_context;
-use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
+use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, Waiter};
 use crate::store::history::{HostMatch, sorted_entries};
 use crate::store::{
     Finding, GROWTH_CHECK, HistoryPage, Page, Result, Retention, RunContext, SWEEP_BATCH_SIZE,
@@ -340,7 +340,7 @@ impl Swept {
         };
         for (row, now) in deleted {
             match row.holder(now) {
-                Some(lease) if lease.state == State::Expired => swept.expired.push(lease),
+                Some(lease) if lease.is_abandoned() => swept.expired.push(lease),
                 _ => swept.closed += 1,
             }
         }
