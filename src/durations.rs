@@ -8,7 +8,7 @@ pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 /// Parses a duration such as `10s`, `1m 30s` or `500ms`. A bare number is
 /// seconds, as for `flock -w`. One number may have a fraction, as for
 /// `timeout`: `.5`, `1.5m`.
-pub fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     // Case matters only for M.
     let lowercase = text.to_ascii_lowercase();
     let text = if has_months(text) {
@@ -59,7 +59,7 @@ fn sum_of_terms(text: &str) -> Option<Duration> {
 }
 
 /// Parses a duration as [`duration`] does, and refuses zero.
-pub fn positive_duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn positive_duration(text: &str) -> Result<Duration, String> {
     let parsed = duration(text)?;
     if parsed.is_zero() {
         return Err("must be more than 0s".to_owned());

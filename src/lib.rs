@@ -49,23 +49,19 @@ compile_error!(
 );
 
 mod alert;
-// Modules that only implement the command are hidden. What a release has offered in them stays,
-// and `tests/compat` shows them with `--cfg whole_api` to check that.
-#[cfg_attr(not(whole_api), doc(hidden))]
-pub mod cli;
+mod cli;
 pub mod client;
 mod commands;
-mod compat;
 mod config;
 mod crontab;
 mod durations;
-#[cfg_attr(not(whole_api), doc(hidden))]
-pub mod exit;
+mod exit;
 #[cfg(test)]
 mod fuzz;
 mod health;
-#[cfg_attr(not(whole_api), doc(hidden))]
-pub mod job;
+#[doc(hidden)]
+pub mod internal;
+mod job;
 mod lease;
 pub mod lock;
 mod masking;
@@ -75,17 +71,9 @@ mod schedule;
 #[cfg(test)]
 mod simulation;
 pub mod store;
-#[cfg_attr(not(whole_api), doc(hidden))]
-pub mod system;
+mod system;
 mod url;
 mod views;
 
-pub use commands::program::run;
-#[doc(hidden)] // The tests compare it with my_print_defaults(1).
-pub use config::option_file;
-#[doc(hidden)] // The paths of the first release.
-pub use {
-    compat::first_release::{acquisition, inbox, keeper},
-    lock as ledger,
-    system::{clock, signals},
-};
+#[doc(hidden)] // For `main.rs`.
+pub use {commands::program::run, exit::Exit};

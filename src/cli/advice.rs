@@ -167,7 +167,7 @@ pub(crate) fn may_be_suggested(command: &str, word: &str) -> bool {
 /// Suggests a correction, if the user's intent can be guessed. `command` is
 /// the subcommand, if one was given.
 #[must_use]
-pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
+pub(crate) fn advice(error: &clap::Error, command: &str) -> Option<String> {
     let argument = error_detail(error, ContextKind::InvalidArg);
     let value = error_detail(error, ContextKind::InvalidValue);
     let takes_duration = DURATION_NAMES

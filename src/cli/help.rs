@@ -105,7 +105,7 @@ const CONNECTION: &str = "Connection: --url URL or --local; for more, see 'dbloc
 
 /// Returns the output of `dblock` without arguments.
 #[must_use]
-pub fn first_steps() -> String {
+pub(crate) fn first_steps() -> String {
     format!(
         "dblock runs a job on one host at a time.\n\n{FIRST_STEPS}\n\n\
          Add --local to try it without a server. 'dblock --help' lists all commands.\n"
@@ -133,7 +133,7 @@ pub(crate) fn is_connection_option(option: &Arg) -> bool {
 /// Adds what only the help shows: examples, groups of commands, and one line in place of the
 /// connection options. Man pages and completions are made from the plain definition.
 #[must_use]
-pub fn with_help(mut command: Command) -> Command {
+pub(crate) fn with_help(mut command: Command) -> Command {
     command.build();
     for (name, page) in EXAMPLES {
         command = command.mut_subcommand(*name, |sub| {
@@ -351,7 +351,7 @@ fn example_lines(page: &str) -> Vec<String> {
 
 /// Returns the text of `dblock help connection`.
 #[must_use]
-pub fn connection() -> String {
+pub(crate) fn connection() -> String {
     let mut topic = StoreArgs::augment_args(Command::new("connection"))
         .about(
             "Options for all commands that use locks. The store can also be set with DBLOCK_URL \

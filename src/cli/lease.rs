@@ -15,7 +15,7 @@ use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Lock")]
-pub struct LockArgs {
+pub(crate) struct LockArgs {
     /// Lock key: 1 to 255 bytes of UTF-8
     #[arg(short, long, value_name = "KEY", value_parser = parse_key)]
     pub key: Key,
@@ -58,7 +58,7 @@ pub struct LockArgs {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum WakeArg {
+pub(crate) enum WakeArg {
     /// Sleep in a queue on the server, if it has one
     Auto,
     /// Check periodically whether the key is free
@@ -99,7 +99,7 @@ fn parse_pid(text: &str) -> Result<i32, &'static str> {
 }
 
 #[derive(Debug, Args)]
-pub struct LeaseArgs {
+pub(crate) struct LeaseArgs {
     #[command(flatten)]
     pub key: KeyArgs,
     /// Owner id, as printed by 'dblock acquire' and 'dblock status --json'
@@ -108,7 +108,7 @@ pub struct LeaseArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct RenewArgs {
+pub(crate) struct RenewArgs {
     #[command(flatten)]
     pub lease: LeaseArgs,
     /// New length of the lease, counted from now, 1s to 30d; default: its previous length
@@ -119,7 +119,7 @@ pub struct RenewArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct ReleaseArgs {
+pub(crate) struct ReleaseArgs {
     #[command(flatten)]
     pub lease: LeaseArgs,
     #[command(flatten)]
@@ -127,7 +127,7 @@ pub struct ReleaseArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct CheckArgs {
+pub(crate) struct CheckArgs {
     /// Lock key; default: the enclosing job's key
     #[arg(value_name = "KEY", value_parser = parse_key, requires = "owner", group = "any_key")]
     pub key: Option<Key>,
@@ -151,7 +151,7 @@ pub struct CheckArgs {
 impl CheckArgs {
     /// Returns the key, if one is given.
     #[must_use]
-    pub fn key(&self) -> Option<&Key> {
+    pub(crate) fn key(&self) -> Option<&Key> {
         self.key.as_ref().or(self.key_option.as_ref())
     }
 }

@@ -11,7 +11,7 @@ use crate::durations::HistoryKeep;
 use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Args)]
-pub struct ForceReleaseArgs {
+pub(crate) struct ForceReleaseArgs {
     /// Lock key; optional with --host
     #[arg(value_name = "KEY", value_parser = parse_key, required_unless_present_any = ["key_option", "host"])]
     pub key: Option<Key>,
@@ -43,13 +43,13 @@ pub struct ForceReleaseArgs {
 impl ForceReleaseArgs {
     /// Returns the key, if one is given.
     #[must_use]
-    pub fn key(&self) -> Option<&Key> {
+    pub(crate) fn key(&self) -> Option<&Key> {
         self.key.as_ref().or(self.key_option.as_ref())
     }
 }
 
 #[derive(Debug, Args)]
-pub struct BlockArgs {
+pub(crate) struct BlockArgs {
     #[command(flatten)]
     pub key: KeyArgs,
     /// End the block after D; default: when 'dblock unblock' is run
@@ -84,7 +84,7 @@ pub(crate) struct WithPattern<A: Args> {
 }
 
 #[derive(Debug, Args)]
-pub struct RetireArgs {
+pub(crate) struct RetireArgs {
     #[command(flatten)]
     pub key: KeyArgs,
     /// Has no effect: this command never prompts
@@ -109,7 +109,7 @@ pub(crate) struct ResolveArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct KeyOnlyArgs {
+pub(crate) struct KeyOnlyArgs {
     #[command(flatten)]
     pub key: KeyArgs,
     #[command(flatten)]
@@ -117,7 +117,7 @@ pub struct KeyOnlyArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct KeyArgs {
+pub(crate) struct KeyArgs {
     /// Lock key
     #[arg(value_name = "KEY", value_parser = parse_key, required_unless_present = "key_option")]
     pub key: Option<Key>,
@@ -129,13 +129,13 @@ pub struct KeyArgs {
 impl KeyArgs {
     /// Returns the key. clap ensures that there is one.
     #[must_use]
-    pub fn get(&self) -> Option<&Key> {
+    pub(crate) fn get(&self) -> Option<&Key> {
         self.key.as_ref().or(self.key_option.as_ref())
     }
 }
 
 #[derive(Debug, Args)]
-pub struct GcArgs {
+pub(crate) struct GcArgs {
     /// How long to keep the history, such as 30d or forever; default: history-keep, or 90d
     #[arg(long, value_name = "D", value_parser = HistoryKeep::parse)]
     pub(crate) keep: Option<HistoryKeep>,
@@ -156,7 +156,7 @@ pub(crate) struct InitOptions {
 }
 
 #[derive(Debug, Args)]
-pub struct DoctorArgs {
+pub(crate) struct DoctorArgs {
     /// TTL of your jobs, to check whether the server is fast enough for it
     #[arg(short, long, value_name = "D", default_value = "30s", value_parser = parse_ttl)]
     pub ttl: Ttl,
@@ -169,13 +169,13 @@ pub struct DoctorArgs {
 
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = false)]
-pub struct ConfigArgs {
+pub(crate) struct ConfigArgs {
     #[command(subcommand)]
     pub command: ConfigCommand,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum ConfigCommand {
+pub(crate) enum ConfigCommand {
     /// Show the effective settings and their sources
     ///
     /// Connects to no server, and never prints the store's password. In a hook it masks the
@@ -184,7 +184,7 @@ pub enum ConfigCommand {
 }
 
 #[derive(Debug, Args)]
-pub struct ConfigShowArgs {
+pub(crate) struct ConfigShowArgs {
     /// Show the settings for this key
     #[arg(short, long, value_name = "KEY", value_parser = parse_key)]
     pub key: Option<Key>,
@@ -196,7 +196,7 @@ pub struct ConfigShowArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct CompletionsArgs {
+pub(crate) struct CompletionsArgs {
     /// Shell to generate the script for
     #[arg(value_name = "SHELL")]
     pub shell: clap_complete::Shell,

@@ -11,7 +11,7 @@ use crate::durations::positive_duration;
 use crate::lock::Key;
 
 #[derive(Debug, Args)]
-pub struct StatusArgs {
+pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
     /// Show only keys that match; * matches any text, and ? any character
@@ -53,7 +53,7 @@ pub struct StatusArgs {
 
 #[derive(Debug, Args)]
 #[group(id = "which")]
-pub struct KeysArgs {
+pub(crate) struct KeysArgs {
     /// Keys to show
     #[arg(value_name = "KEY", value_parser = parse_key)]
     keys: Vec<Key>,
@@ -65,7 +65,7 @@ pub struct KeysArgs {
 impl KeysArgs {
     /// Returns the keys, sorted and without duplicates.
     #[must_use]
-    pub fn get(&self) -> Vec<Key> {
+    pub(crate) fn get(&self) -> Vec<Key> {
         let mut keys: Vec<Key> = self.keys.iter().chain(&self.more_keys).cloned().collect();
         keys.sort();
         keys.dedup();
@@ -74,7 +74,7 @@ impl KeysArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct HistoryArgs {
+pub(crate) struct HistoryArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
     /// Show only leases that ended since WHEN: 7d, monday, 02:00, 2026-12-24
@@ -110,7 +110,7 @@ pub struct HistoryArgs {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum LanesArg {
+pub(crate) enum LanesArg {
     /// A lane for each key
     Key,
     /// A lane for each host
@@ -118,7 +118,7 @@ pub enum LanesArg {
 }
 
 #[derive(Debug, Args)]
-pub struct MetricsArgs {
+pub(crate) struct MetricsArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
     /// Write to FILE, replaced atomically, for the node exporter's textfile collector

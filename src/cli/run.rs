@@ -179,7 +179,7 @@ impl RunOptions {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum LeftoversArg {
+pub(crate) enum LeftoversArg {
     /// Keep the lock until they end
     Wait,
     /// Terminate them

@@ -20,7 +20,7 @@ pub(super) const WEEKDAYS: [&str; 7] = [
 ];
 
 #[derive(Clone, Copy, Debug)]
-pub enum Since {
+pub(crate) enum Since {
     Ago(Duration),
     /// Milliseconds since 1970 UTC.
     Exactly(i64),

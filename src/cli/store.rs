@@ -10,6 +10,7 @@ use crate::durations::positive_duration;
 
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Store")]
+#[expect(missing_docs, reason = "clap would turn the comment into a help text")]
 pub struct StoreArgs {
     /// Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE,
     /// redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH

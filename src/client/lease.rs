@@ -17,7 +17,7 @@ use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss};
 use crate::lease::obtain::obtain_from_store;
 use crate::lease::renewer::{HistoryFacts, Renewer};
 use crate::lock::{Grant, Owner, Token};
-use crate::store::{End, Store, StoreError};
+use crate::store::{Backend, End, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals;
 
@@ -275,7 +275,7 @@ type ResultSender = mpsc::Sender<Result<Attempt<Lease>, Error>>;
 pub(super) fn acquire(
     wanted: AcquireParams,
     plan: LeasePlan,
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     cancel: Option<CancelHandle>,
 ) -> Result<Attempt<Lease>, Error> {
     let (caller, result) = mpsc::channel();
@@ -314,7 +314,7 @@ impl LeaseThread {
     fn acquire(
         wanted: AcquireParams,
         plan: LeasePlan,
-        store: Box<dyn Store>,
+        store: Box<dyn Backend>,
         mut cancel: Option<&CancelHandle>,
     ) -> io::Result<Result<Self, Refusal>> {
         let mut events = Events::new(store)?;

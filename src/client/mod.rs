@@ -138,22 +138,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::attempt::result_from_refusal;
+use crate::config;
 pub use crate::config::ConfigError;
-use crate::config::{self, Settings};
 use crate::lease::Timeline;
 use crate::lease::acquire::{AcquireParams, WaitLimit};
 use crate::lease::events::Events;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Grant, Key, Kind, SLOTS_MAX, Terms, Ttl, slot_of};
 use crate::store::{
-    self, Endpoint, Limits, Released, Renewed, ReplicaReads, Requirement, Revive, Secret, Store,
-    retry,
+    self, Backend, Endpoint, Limits, PublicStore, Released, Renewed, ReplicaReads, Requirement,
+    Revive, Secret, Store, retry,
 };
 use crate::system::clock::{self, Tick};
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "programs of the first release use it")]
-pub use crate::compat::first_release::{Surroundings, obtain};
 pub use crate::lease::cancel::CancelHandle;
 pub use crate::lease::hold::Loss;
 use crate::lease::obtain::obtain_from_store;
@@ -193,7 +190,7 @@ impl Client {
     ///
     /// [`Error::Url`] if the URL is invalid.
     pub fn open(url: &str) -> Result<Self, Error> {
-        Ok(store::endpoint(url, None)?.into())
+        Ok(Self::from_endpoint(store::endpoint(url, None)?))
     }
 
     /// Like [`Client::open`], with a password to use if the URL has none.
@@ -203,7 +200,7 @@ impl Client {
     /// [`Error::Url`] if the URL is invalid.
     pub fn open_with_password(url: &str, password: impl Into<String>) -> Result<Self, Error> {
         let password = Secret::new(password.into());
-        Ok(store::endpoint(url, Some(password))?.into())
+        Ok(Self::from_endpoint(store::endpoint(url, Some(password))?))
     }
 
     /// Creates a client for the `dblock` command's default store. Reads the URL and the
@@ -217,7 +214,20 @@ impl Client {
     ///
     /// [`Error::Config`] if the configuration is missing or invalid.
     pub fn configured() -> Result<Self, Error> {
-        Ok(config::settings()?.into())
+        let settings = config::settings()?;
+        Ok(Self {
+            endpoint: settings.endpoint,
+            connect_timeout: settings.connect_timeout,
+            history: settings.history,
+        })
+    }
+
+    pub(crate) fn from_endpoint(endpoint: Box<dyn Endpoint>) -> Self {
+        Self {
+            endpoint: endpoint.into(),
+            connect_timeout: DEFAULT_CONNECT_TIMEOUT,
+            history: true,
+        }
     }
 
     /// Sets the timeout for connecting, logging in and getting a first response while no lease
@@ -284,10 +294,11 @@ impl Client {
     /// first one answers reads, so that a program can monitor locks through replicas.
     #[must_use]
     pub fn store(&self) -> Box<dyn Store> {
-        self.store_with_replica_reads(ReplicaReads::IfAllHostsAnswer)
+        let backend = self.store_with_replica_reads(ReplicaReads::IfAllHostsAnswer);
+        Box::new(PublicStore(backend))
     }
 
-    fn store_with_replica_reads(&self, replica_reads: ReplicaReads) -> Box<dyn Store> {
+    fn store_with_replica_reads(&self, replica_reads: ReplicaReads) -> Box<dyn Backend> {
         let limits = Limits {
             history: self.history,
             ..Limits::for_command(self.connect_timeout)
@@ -304,26 +315,6 @@ impl Client {
             Ok((sent, answer))
         })?;
         Ok(renewal)
-    }
-}
-
-impl From<Box<dyn Endpoint>> for Client {
-    fn from(endpoint: Box<dyn Endpoint>) -> Self {
-        Self {
-            endpoint: endpoint.into(),
-            connect_timeout: DEFAULT_CONNECT_TIMEOUT,
-            history: true,
-        }
-    }
-}
-
-impl From<Settings> for Client {
-    fn from(settings: Settings) -> Self {
-        Self {
-            endpoint: settings.endpoint,
-            connect_timeout: settings.connect_timeout,
-            history: settings.history,
-        }
     }
 }
 

@@ -8,7 +8,6 @@ use anyhow::Error;
 
 use super::session::Session;
 use crate::lock::{Claimant, End, Ends, Entry, Grant, Key, Owner, Query, State, Token};
-use crate::store;
 use crate::system::moment::StoreTime;
 
 /// Moves the expired leases of a key to the history. Returns whether there were any.
@@ -56,7 +55,7 @@ pub(super) fn append_entry(
     if let Some(last_end) = last.and_then(|last| last.ended_at) {
         if now.is_none() {
             now = session
-                .ask(|store| store::amend(store, key, |_, now| now.store_time()))?
+                .ask(|store| store.amend(key, |_, now| now.store_time()))?
                 .pop();
         }
         let earliest = last_end.saturating_add(1);

@@ -11,7 +11,7 @@ use std::{io, thread};
 use crate::config::Settings;
 use crate::lease::turns::turnstile_name;
 use crate::output::Console;
-use crate::store::{Limits, Store};
+use crate::store::{Backend, Limits};
 use crate::system::clock::{self, Tick};
 use crate::system::turnstile::Turnstile;
 
@@ -23,8 +23,8 @@ const POLL: Duration = Duration::from_millis(100);
 
 /// Calls a store on a thread that can be abandoned.
 pub(super) fn call_in_background<T: Send + 'static>(
-    mut store: Box<dyn Store>,
-    call: impl FnOnce(&mut dyn Store) -> T + Send + 'static,
+    mut store: Box<dyn Backend>,
+    call: impl FnOnce(&mut dyn Backend) -> T + Send + 'static,
 ) -> io::Result<Receiver<T>> {
     let (sender, receiver) = mpsc::sync_channel(1);
     thread::Builder::new()

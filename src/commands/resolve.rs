@@ -16,7 +16,7 @@ use crate::output::text::format_time_with_zone;
 use crate::output::{self, command_for_key, sanitize};
 use crate::records::Ledger;
 use crate::schedule::{self, ScheduleState};
-use crate::store::{self, StoreError};
+use crate::store::StoreError;
 use crate::system::moment::StoreTime;
 
 pub(super) fn resolve(
@@ -141,9 +141,8 @@ fn resolve_one(
     let rule = |rows: &mut Rows, now| {
         schedule::resolve(rows, &by, reason, now).map(|()| Afterwards::from_rows(rows, now))
     };
-    let answers = session.write_and_confirm(|store, _| store::amend(store, key, rule))?;
-    // The last answer is that of the last attempt, after any concurrent change.
-    if let Some(Err(run)) = answers.last() {
+    let answers = session.write_and_confirm(|store, _| store.amend(key, rule))?;
+    if let Some(run) = answers.iter().find_map(|answer| answer.as_ref().err()) {
         return Ok(refuse_running(session, run));
     }
 

@@ -24,7 +24,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         .is_empty();
     let declared = session.ask_if_permitted(|store| store.declarations(Some(key)))?;
 
-    session.write_and_confirm(|store, _| store.amend(key, &Repeats::prune_for_retirement))?;
+    session.write_and_confirm(|store, _| store.amend(key, Repeats::prune_for_retirement))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known =
         session.write_and_confirm(|store, doubtful| Ok(store.retire(key)? || doubtful))?;

@@ -11,7 +11,7 @@ use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
 use crate::output::Console;
 use crate::schedule::ScheduleState;
 use crate::store::{
-    self, End, Feature, Limits, Released, ReplicaReads, Requirement, Store, StoreError, retry,
+    self, Backend, End, Feature, Limits, Released, ReplicaReads, Requirement, StoreError, retry,
 };
 use crate::system::clock;
 
@@ -34,7 +34,7 @@ pub(super) struct Session {
 }
 
 struct OpenStore {
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     /// How long to retry a call.
     retry_limit: Duration,
 }
@@ -155,7 +155,7 @@ impl Session {
     }
 
     /// Returns the store, for calls that must not be retried.
-    pub(super) fn store(&mut self) -> Result<&mut dyn Store, Error> {
+    pub(super) fn store(&mut self) -> Result<&mut dyn Backend, Error> {
         Ok(&mut *self.ensure_open()?.store)
     }
 
@@ -189,7 +189,7 @@ impl Session {
     /// Calls the store, and retries until the connect timeout.
     pub(super) fn ask<T>(
         &mut self,
-        mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
+        mut call: impl FnMut(&mut dyn Backend) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
         self.ask_with_retry_flag(|store, _| call(store))
     }
@@ -197,7 +197,7 @@ impl Session {
     /// Like `ask`, but tells the call whether an earlier attempt may have taken effect.
     pub(super) fn ask_with_retry_flag<T>(
         &mut self,
-        mut call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
+        mut call: impl FnMut(&mut dyn Backend, bool) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
         let OpenStore { store, retry_limit } = self.ensure_open()?;
         let answer = retry::retry_until(*retry_limit, |doubtful| call(&mut **store, doubtful));
@@ -209,7 +209,7 @@ impl Session {
     /// the replicas confirm it. If they never do, the command goes on with a warning.
     pub(super) fn write_and_confirm<T>(
         &mut self,
-        call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
+        call: impl FnMut(&mut dyn Backend, bool) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
         // `block --match` must not wait for a missing replica once for each key.
         if self.has_unconfirmed_write {
@@ -254,7 +254,7 @@ impl Session {
     /// Returns the schedule state of a key, or of all keys. Only for overdue jobs does this also
     /// read the run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
-        self.ask(|store| store.logbooks(key))?
+        self.ask(|store| store.schedules(key))?
             .into_iter()
             .map(|state| self.with_holders_if_overdue(state))
             .collect()
@@ -271,7 +271,7 @@ impl Session {
     /// Reads optional data. An account without the privilege for it sees only the locks.
     pub(super) fn ask_if_permitted<T: Default>(
         &mut self,
-        mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
+        mut call: impl FnMut(&mut dyn Backend) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
         self.ask(|store| match call(store) {
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => Ok(T::default()),

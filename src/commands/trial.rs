@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::config::{self, Settings};
 use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
-use crate::store::{Acquired, End, Limits, Renewed, Revive, Store, StoreError};
+use crate::store::{Acquired, Backend, End, Limits, Renewed, Revive, StoreError};
 use crate::system::clock;
 
 /// Returns the store limits for a trial. The trial's lease is not recorded in the history.
@@ -35,7 +35,7 @@ const OWN_TTL: Duration = Duration::from_secs(30);
 
 /// Acquires, renews and releases a lease on a unique key. Returns `None` if the server grants
 /// nothing yet, as just after a restart.
-pub(super) fn run_trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
+pub(super) fn run_trial(store: &mut dyn Backend) -> Result<Option<Trial>, StoreError> {
     let ttl = Ttl::new(OWN_TTL).map_err(unavailable_error)?;
     let request = Request {
         key: Key::for_trial(),

@@ -31,7 +31,7 @@ mod lints;
 #[cfg(feature = "default")]
 mod login_tests;
 mod mysql_options;
-pub mod option_file;
+pub(crate) mod option_file;
 mod postgres_options;
 mod rotation;
 mod secret;

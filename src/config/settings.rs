@@ -7,7 +7,9 @@ use super::file::ConfigFile;
 use super::layer::Layer;
 use super::sourced::ConfigError;
 use crate::durations::HistoryKeep;
-use crate::store::{Address, Endpoint, Field, Limits, PasswordCommand, ReplicaReads, Store};
+use crate::store::{
+    Address, Backend, Endpoint, Field, Limits, PasswordCommand, ReplicaReads, Retention,
+};
 
 /// The result of merging all sources.
 #[derive(Debug)]
@@ -41,18 +43,22 @@ impl Settings {
     }
 
     /// Returns a store that keeps its history within `history-keep`, if trimming is enabled in it.
-    pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
+    pub(crate) fn open(&self, limits: Limits) -> Box<dyn Backend> {
         self.open_with(limits, ReplicaReads::Never)
     }
 
     /// Like `open`, for a command that may accept rows from a replica.
-    pub(crate) fn open_with(&self, limits: Limits, replica_reads: ReplicaReads) -> Box<dyn Store> {
+    pub(crate) fn open_with(
+        &self,
+        limits: Limits,
+        replica_reads: ReplicaReads,
+    ) -> Box<dyn Backend> {
         #[cfg(test)]
         if let Some(store) = crate::store::simulated::open(limits) {
             return store;
         }
         let mut store = self.endpoint.open_with(limits, replica_reads);
-        store.set_retention_if_enabled(self.history_keep.max_age_for_runs());
+        store.set_retention(Retention::IfEnabled(self.history_keep.max_age_for_runs()));
         store
     }
 }

@@ -66,7 +66,7 @@ impl RunningHook {
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
         Ok(Self {
-            helper: Helper::start_with_streams(input, output, command, hidden, variables)?,
+            helper: Helper::start(input, output, command, hidden, variables)?,
             started: clock::now(),
             limit,
         })

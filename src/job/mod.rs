@@ -2,8 +2,8 @@
 //! run.
 
 pub(crate) mod capture;
-pub mod child;
-pub mod guard;
+pub(crate) mod child;
+pub(crate) mod guard;
 pub(crate) mod hook;
 pub(crate) mod lease_file;
 pub(crate) mod nesting;

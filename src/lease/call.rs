@@ -8,8 +8,7 @@ use crate::records::{Condition, Mark, MarkCheck};
 use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart, Stage};
 use crate::store::queue::QueueStep;
 use crate::store::{
-    self, Acquired, Connected, End, Released, Renewed, Revive, RunContext, Store, StoreError,
-    Waited,
+    Acquired, Backend, Connected, End, Released, Renewed, Revive, RunContext, StoreError,
 };
 use crate::system::clock::Tick;
 
@@ -60,10 +59,8 @@ pub(crate) enum Reply {
     Acquired(Result<Acquired>),
     /// To [`Call::Look`].
     Looked(Result<Vec<Holder>>),
-    /// To [`Call::Wait`], from a store that keeps its waiters in order.
+    /// To [`Call::Wait`].
     Queued(Result<QueueStep>),
-    /// To the same call, from any other store.
-    Waited(Result<Waited>),
     /// To [`Call::CheckIn`].
     CheckedIn(Result<Box<ScheduleState>>),
     /// To [`Call::CheckMark`]: the mark that makes the run needless, if there is one.
@@ -93,21 +90,18 @@ pub(crate) struct Answer {
     pub sent: Tick,
     /// The new connection, if the call made one.
     pub connected: Option<Connected>,
-    /// See [`Store::has_found_history_full`].
+    /// See `History::has_found_history_full`.
     pub is_history_full: bool,
     pub reply: Reply,
 }
 
 impl Call {
     /// Makes the call.
-    pub(crate) fn execute(self, store: &mut dyn Store) -> Reply {
+    pub(crate) fn execute(self, store: &mut dyn Backend) -> Reply {
         match self {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
-            Self::Wait(waiter, limit) => match store.step_in_queue(&waiter, limit) {
-                Some(step) => Reply::Queued(step),
-                None => Reply::Waited(store.wait(&waiter, limit)),
-            },
+            Self::Wait(waiter, limit) => Reply::Queued(store.wait(&waiter, limit)),
             Self::CheckIn(call) => Reply::CheckedIn(check_in(store, &call)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
@@ -147,7 +141,7 @@ impl Call {
 
 /// Peeks at a lease's row, and returns whether it is revoked or gone. Returns `false` if the row
 /// could not be read.
-fn peek_for_loss(store: &mut dyn Store, grant: &Grant, deadline: Tick) -> bool {
+fn peek_for_loss(store: &mut dyn Backend, grant: &Grant, deadline: Tick) -> bool {
     let Some(rows) = store.peek(&grant.key, deadline) else {
         return false;
     };
@@ -159,7 +153,7 @@ fn peek_for_loss(store: &mut dyn Store, grant: &Grant, deadline: Tick) -> bool {
 
 /// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could
 /// start the job again after a failover.
-fn check_in(store: &mut dyn Store, call: &CheckIn) -> Result<Box<ScheduleState>> {
+fn check_in(store: &mut dyn Backend, call: &CheckIn) -> Result<Box<ScheduleState>> {
     let state = store.check_in(call)?;
 
     let has_lease = matches!(call.stage, Stage::Granted(_));
@@ -174,7 +168,7 @@ fn check_in(store: &mut dyn Store, call: &CheckIn) -> Result<Box<ScheduleState>>
 }
 
 /// Like [`check_mark`]. If the check stores the number of `--order`, the replicas have to confirm it.
-fn check_mark_before_run(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
+fn check_mark_before_run(store: &mut dyn Backend, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
     let mark = check_mark(store, check)?;
     if check.setter.is_some() && mark.is_none() {
         store.await_replicas()?;
@@ -184,7 +178,7 @@ fn check_mark_before_run(store: &mut dyn Store, check: &MarkCheck) -> Result<Opt
 
 /// Has the replicas confirm what the end of a run has recorded. That comes after the release, so a
 /// primary whose replica is merely away is left with no lease that would look like a dead host's.
-fn confirm_end_on_replicas(store: &mut dyn Store, answer: Result<Released>) -> Reply {
+fn confirm_end_on_replicas(store: &mut dyn Backend, answer: Result<Released>) -> Reply {
     match answer {
         Ok(released) => match store.await_replicas() {
             Ok(()) => Reply::Released(Ok(released)),
@@ -196,14 +190,14 @@ fn confirm_end_on_replicas(store: &mut dyn Store, answer: Result<Released>) -> R
 
 /// Returns the mark that makes a run needless. One server in a quorum may have missed the latest
 /// mark, so the highest mark wins.
-fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
-    let answers = store::amend(store, &check.key, |rows, now| check.apply(rows, now))?;
+fn check_mark(store: &mut dyn Backend, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
+    let answers = store.amend(&check.key, |rows, now| check.apply(rows, now))?;
     let highest = answers.into_iter().flatten().max_by_key(|mark| mark.kind);
     Ok(highest.map(Box::new))
 }
 
 fn finish_scheduled(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     start: &ScheduledStart,
     end: End,
     entry: &Entry,
@@ -231,7 +225,7 @@ fn finish_scheduled(
     }
 }
 
-fn release_and_mark_done(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
+fn release_and_mark_done(store: &mut dyn Backend, entry: &Entry) -> Result<Released> {
     let check = MarkCheck {
         key: entry.grant.key.clone(),
         condition: Condition::Once,
@@ -254,7 +248,7 @@ fn release_and_mark_done(store: &mut dyn Store, entry: &Entry) -> Result<Release
 /// Releases a lease. If a proxy sends the release twice, the answer belongs to the duplicate. If
 /// the grant's row still exists, the first release closed it, and the lease was not removed.
 fn release(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     grant: &Grant,
     end: End,
     entry: Option<&Entry>,

@@ -14,7 +14,7 @@ pub(crate) use super::store_thread::ConnectMode;
 use super::store_thread::StoreThread;
 use crate::lease::call::{Answer, Call, Reply};
 use crate::lock::{Key, Owner};
-use crate::store::Store;
+use crate::store::Backend;
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::signals::{Relay, Sig};
 use crate::system::wake_socket::WakeSocket;
@@ -74,12 +74,12 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Events {
     /// Starts the thread that talks to `store`.
-    pub(crate) fn new(store: Box<dyn Store>) -> io::Result<Self> {
+    pub(crate) fn new(store: Box<dyn Backend>) -> io::Result<Self> {
         Self::with_connect_mode(store, ConnectMode::AtOnce)
     }
 
     pub(crate) fn with_connect_mode(
-        store: Box<dyn Store>,
+        store: Box<dyn Backend>,
         connects: ConnectMode,
     ) -> io::Result<Self> {
         let (sender, answers) = mpsc::channel();

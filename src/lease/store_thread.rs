@@ -9,10 +9,10 @@ use std::{io, thread};
 use nix::sys::eventfd::EventFd;
 
 use crate::lease::call::{Answer, Call, Reply};
-use crate::store::{Canceller, Store};
+use crate::store::{Backend, Canceller};
 use crate::system::clock;
 
-/// How long the thread waits for another call before it calls `Store::rest`.
+/// How long the thread waits for another call before it calls `Link::rest`.
 const REST_AFTER: Duration = Duration::from_millis(30);
 
 /// When a store first connects.
@@ -35,7 +35,7 @@ pub(super) struct StoreThread {
 impl StoreThread {
     /// Starts the thread, which writes to `waker` after each answer.
     pub(super) fn start(
-        mut store: Box<dyn Store>,
+        mut store: Box<dyn Backend>,
         connects: ConnectMode,
         sender: mpsc::Sender<Answer>,
         waker: Arc<EventFd>,
@@ -82,7 +82,7 @@ impl StoreThread {
 }
 
 fn serve_calls(
-    mut store: Box<dyn Store>,
+    mut store: Box<dyn Backend>,
     calls: &mpsc::Receiver<Call>,
     pending: &AtomicUsize,
     answers: &AnswerSender,
@@ -103,7 +103,7 @@ fn serve_calls(
 
 /// Waits for the next call, and lets the store rest if none comes soon. Returns `None` once the
 /// handle is dropped and no call is left.
-fn next_call(store: &mut dyn Store, calls: &mpsc::Receiver<Call>) -> Option<Call> {
+fn next_call(store: &mut dyn Backend, calls: &mpsc::Receiver<Call>) -> Option<Call> {
     match calls.recv_timeout(REST_AFTER) {
         Ok(call) => Some(call),
         Err(mpsc::RecvTimeoutError::Timeout) => {

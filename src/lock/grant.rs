@@ -145,6 +145,7 @@ impl Owner {
     /// Wraps a stored owner id without validating it, so that operators can list and remove
     /// manually inserted rows.
     #[must_use]
+    #[doc(hidden)] // For the contract suite.
     pub fn from_store(text: String) -> Self {
         Self(text)
     }
@@ -233,7 +234,7 @@ impl fmt::Display for Ttl {
 
 /// Converts a duration to whole milliseconds, the unit used in tables and JSON.
 #[must_use]
-pub fn to_millis(duration: Duration) -> u64 {
+pub(crate) fn to_millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 

@@ -102,35 +102,50 @@ impl Serialize for Ending {
 /// A history entry: the record of a finished lease.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
+    // The library treats it as opaque. The fields are public only for the integration tests.
     /// The grant.
+    #[doc(hidden)]
     pub grant: Grant,
     /// The kind of holder.
+    #[doc(hidden)]
     pub kind: Kind,
     /// The holding process.
+    #[doc(hidden)]
     pub claimant: Claimant,
     /// How it ended.
+    #[doc(hidden)]
     pub ending: Ending,
     /// The exit status of the job, or of dblock without a job; `None` after a signal,
     /// or if it is unknown.
+    #[doc(hidden)]
     pub status: Option<u8>,
     /// The signal that killed the job, or dblock.
+    #[doc(hidden)]
     pub signal: Option<i32>,
     /// An explanation, if the other fields are not enough.
+    #[doc(hidden)]
     pub reason: Option<String>,
     /// Time from the start to the grant, if it is known.
+    #[doc(hidden)]
     pub waited: Option<Duration>,
     /// Time from the grant to the end.
+    #[doc(hidden)]
     pub held: Duration,
     /// Number of renewals.
+    #[doc(hidden)]
     pub renewals: u64,
     /// The interval at which the job is due. The store keeps it with the key's
-    /// [`Schedule`](crate::schedule::Schedule), and not in the history.
+    /// schedule, and not in the history.
+    #[doc(hidden)]
     pub every: Option<Duration>,
     /// The grant time in Unix milliseconds by the store's clock, for display. Set by the store.
+    #[doc(hidden)]
     pub acquired_at: Option<i64>,
     /// The end time, in the same format. Also set by the store.
+    #[doc(hidden)]
     pub ended_at: Option<i64>,
     /// Whether a third party recorded the entry. The holder's own entry always takes precedence.
+    #[doc(hidden)]
     pub reported_by_others: bool,
 }
 
@@ -157,6 +172,7 @@ impl Entry {
 
     /// Returns the entry that a third party records for a lease that ends now.
     #[must_use]
+    #[doc(hidden)]
     pub fn reported_by_others(row: &Holder, ending: Ending, reason: Option<String>) -> Self {
         Self {
             reason: reason.map(|reason| fit_to_column(&reason)),
@@ -171,6 +187,7 @@ impl Entry {
     /// Returns the entry for a lease that is released by hand, or `None` if it had
     /// already been released.
     #[must_use]
+    #[doc(hidden)]
     pub fn given_back(row: &Holder) -> Option<Self> {
         let ending = match row.state {
             State::Held | State::Revoked => Ending::Released,
@@ -286,6 +303,7 @@ impl Entry {
 
     /// Returns whether the job exited with 0, or with another status that counts as a success.
     #[must_use]
+    #[doc(hidden)]
     pub fn succeeded(&self) -> bool {
         self.ending == Ending::Exited
             && (self.status == Some(0) || self.reason.as_deref() == Some(Self::ACCEPTED))
@@ -507,7 +525,7 @@ pub const HOUR: i64 = 3_600_000;
 /// Counts the skipped attempts at a key since its last grant, given its counters and the newest
 /// grant's token, if known. Skips caused by an earlier success are normal and are not counted.
 #[must_use]
-pub fn skipped_in_a_row(counters: &[Skips], granted: Option<Token>) -> u64 {
+pub(crate) fn skipped_in_a_row(counters: &[Skips], granted: Option<Token>) -> u64 {
     let trouble = counters.iter().filter(|skips| skips.cause != Cause::Done);
     let newest = trouble.clone().map(|skips| skips.token).max();
     if newest < granted {

@@ -40,7 +40,7 @@ pub struct Holder {
 impl Holder {
     /// Returns whether the row prevents a grant.
     #[must_use]
-    pub fn excludes(&self, terms: &Terms) -> bool {
+    pub(crate) fn excludes(&self, terms: &Terms) -> bool {
         self.state.excludes(terms)
     }
 
@@ -65,18 +65,6 @@ impl Holder {
     /// Its holder could otherwise revive it, because the run would use another slot.
     pub(crate) fn needs_takeover_before_run(&self, terms: &Terms) -> bool {
         self.state == State::Expired && (self.is_shared() || terms.is_shared())
-    }
-
-    /// Returns whether this run makes another one redundant, given that run's interval (`every`)
-    /// and how long it has `waited`. True if this run succeeded, or if it is still running and
-    /// started less than half an interval before the other. A lease held by hand is not a run.
-    #[must_use]
-    pub fn serves(&self, every: Duration, waited: Duration) -> bool {
-        match self.state {
-            State::Done => true,
-            State::Held => self.kind == Kind::Run && self.held < waited + every / 2,
-            State::Revoked | State::Expired | State::Closing | State::Blocked => false,
-        }
     }
 
     /// Returns whether somebody should learn that this lease has expired without a release.
@@ -171,7 +159,7 @@ impl Phase {
     /// Parses a stored name. Unknown names count as held, so the row prevents grants until it
     /// expires.
     #[must_use]
-    pub fn from_store(word: &str) -> Self {
+    pub(crate) fn from_store(word: &str) -> Self {
         match word {
             "revoked" => Self::Revoked,
             "released" => Self::Released,
@@ -210,7 +198,7 @@ impl Serialize for State {
 impl State {
     /// Returns whether a row in this state prevents a grant.
     #[must_use]
-    pub fn excludes(self, terms: &Terms) -> bool {
+    pub(crate) fn excludes(self, terms: &Terms) -> bool {
         match self {
             Self::Held | Self::Revoked | Self::Closing | Self::Blocked => true,
             Self::Done => terms.once_per.is_some(),
@@ -226,7 +214,7 @@ impl State {
 
     /// Returns whether a row in this state occupies its slot, either held or kept closed.
     #[must_use]
-    pub fn takes_slot(self) -> bool {
+    pub(crate) fn takes_slot(self) -> bool {
         self.is_live() || self == Self::Closing
     }
 
@@ -245,7 +233,7 @@ impl State {
 
 /// Returns the row that best explains why a key is busy.
 #[must_use]
-pub fn foremost(rows: &[Holder]) -> Option<&Holder> {
+pub(crate) fn foremost(rows: &[Holder]) -> Option<&Holder> {
     // A row about the whole key explains more than the holder of a slot.
     rows.iter()
         .find(|row| matches!(row.state, State::Blocked | State::Done))
@@ -264,7 +252,11 @@ pub struct Revocation {
 impl Revocation {
     /// Builds a revocation from a row's columns. Rows written by other programs may lack `by`.
     #[must_use]
-    pub fn from_store(phase: Phase, by: Option<String>, reason: Option<String>) -> Option<Self> {
+    pub(crate) fn from_store(
+        phase: Phase,
+        by: Option<String>,
+        reason: Option<String>,
+    ) -> Option<Self> {
         if phase != Phase::Revoked {
             return None;
         }
@@ -276,7 +268,7 @@ impl Revocation {
 
     /// Truncates and sanitises the strings, like [`Claimant::fitted`].
     #[must_use]
-    pub fn fitted(self) -> Self {
+    pub(crate) fn fitted(self) -> Self {
         Self {
             by: fit_to_column(&self.by),
             reason: self.reason.map(|reason| fit_to_column(&reason)),

@@ -66,7 +66,7 @@ impl Key {
     /// Wraps a stored key without validating it, so that operators can list and remove invalid
     /// keys written by other programs.
     #[must_use]
-    pub fn from_store(text: String) -> Self {
+    pub(crate) fn from_store(text: String) -> Self {
         Self(text)
     }
 

@@ -32,7 +32,7 @@ impl Kind {
 
     /// Parses a stored name. Unknown names count as held by hand: no `dblock run` renews them.
     #[must_use]
-    pub fn from_store(word: &str) -> Self {
+    pub(crate) fn from_store(word: &str) -> Self {
         match word {
             "run" => Self::Run,
             "block" => Self::Block,
@@ -57,13 +57,14 @@ pub struct Claimant {
 }
 
 /// Maximum length of an informational column, in characters.
-pub const TEXT_MAX_CHARS: usize = 255;
+pub(crate) const TEXT_MAX_CHARS: usize = 255;
 
 impl Claimant {
     /// Truncates each string to the size of its column ([`TEXT_MAX_CHARS`] characters), marks the
     /// cut with `…`, and replaces control characters, so that a command line cannot manipulate a
     /// terminal.
     #[must_use]
+    #[doc(hidden)] // For the contract suite.
     pub fn fitted(self) -> Self {
         Self {
             host: fit_to_column(&self.host),

@@ -196,7 +196,7 @@ impl Row {
 
 /// The deadlines that decide the state of a row, in milliseconds from now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moments {
+pub(crate) struct Moments {
     /// The row's phase.
     pub phase: Phase,
     /// Until [`Row::expires_at`].
@@ -212,7 +212,7 @@ pub struct Moments {
 impl Moments {
     /// Returns the state and its remaining milliseconds, or `None` if the row is obsolete.
     #[must_use]
-    pub fn state(&self) -> Option<(State, u64)> {
+    pub(crate) fn state(&self) -> Option<(State, u64)> {
         let Self { lease, done, .. } = *self;
         let closed = lease.saturating_add(self.delay).max(self.keep);
         let (state, left) = match self.phase {
@@ -251,6 +251,6 @@ fn to_signed_millis(duration: Duration) -> i64 {
 
 /// Converts milliseconds to a duration, clamping negative values to zero.
 #[must_use]
-pub fn millis(number: i64) -> Duration {
+pub(crate) fn millis(number: i64) -> Duration {
     Duration::from_millis(u64::try_from(number).unwrap_or(0))
 }

@@ -283,27 +283,6 @@ mod tests {
     }
 
     #[test]
-    fn only_a_run_of_the_same_interval_serves_for_another() {
-        let key = Key::from_store("k".into());
-        let minute = Duration::from_secs(60);
-        let serves = |state, kind, held| {
-            let mut row = Row::granted(&request(&key, "A", &[]), Token(1), moment(0))
-                .holder(moment(0))
-                .expect("it is held");
-            (row.state, row.kind, row.held) = (state, kind, held);
-            row.serves(60 * minute, 30 * minute)
-        };
-        assert!(serves(State::Done, Kind::Run, 59 * minute));
-        assert!(serves(State::Held, Kind::Run, 59 * minute));
-        assert!(
-            !serves(State::Held, Kind::Run, 60 * minute),
-            "of the interval before"
-        );
-        assert!(!serves(State::Held, Kind::Acquire, minute), "nothing runs");
-        assert!(!serves(State::Blocked, Kind::Block, minute));
-    }
-
-    #[test]
     fn lock_delay_follows_an_unclean_end() {
         check(
             "0      A acquires --lock-delay 5     granted      held 10

@@ -14,7 +14,7 @@ use crate::system::moment::{HostTime, StoreTime};
 /// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes
 /// the last success. An unscheduled one marks a due time as done only if a scheduled run has
 /// already tried it.
-pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
+pub(crate) fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let Some(period) = entry.every.or(stored_period(rows, entry)) else {
         return;
     };

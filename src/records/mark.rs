@@ -137,7 +137,8 @@ impl MarkCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::{rules, schedule};
+    use crate::lock::rules;
+    use crate::records;
 
     fn check(rows: &mut Rows, condition: Condition, sets: bool) -> Option<MarkKind> {
         let check = MarkCheck {
@@ -166,6 +167,6 @@ mod tests {
         assert_eq!(check(rows, Condition::Once, true), None);
         assert_eq!(check(rows, Condition::Once, false), Some(MarkKind::Done));
         assert_eq!(rules::holders(rows, Now::default()), []);
-        assert!(schedule::retire(rows) && rows.is_empty());
+        assert!(records::retire(rows) && rows.is_empty());
     }
 }

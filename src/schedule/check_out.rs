@@ -8,7 +8,7 @@ use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
-use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
+use crate::records::{self, JobEndCause, JobRecords, Resolution, ScheduleRow};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How long after a declaration a host may still have the old crontab.
@@ -74,7 +74,7 @@ pub(crate) fn record_unscheduled_run_end(rows: &mut Rows, entry: &Entry, now: No
         coverage.write(rows, now);
     }
 
-    last_success::note_end(rows, entry, now);
+    records::note_end(rows, entry, now);
 }
 
 /// Releases a lease and, if `grant` still held the row, records the end of the job.

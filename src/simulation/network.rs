@@ -60,10 +60,7 @@ impl World {
         let unanswered = || Happening::Arrival(Box::new(call.clone()), None);
         let failed = |kind: fn(String) -> StoreError| {
             let error = kind(String::new());
-            let reply = match call {
-                Call::Wait(..) if self.options.has_queue => Reply::Queued(Err(error)),
-                _ => failure(&call, error),
-            };
+            let reply = failure(&call, error);
             Happening::Wake(Event::Answer(sent, reply))
         };
         let cut = || failed(StoreError::Unavailable);
@@ -126,7 +123,7 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
         Call::KeepContext(..) => Reply::Recorded(Ok(())),
         Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
-        Call::Wait(..) => Reply::Waited(Err(error)),
+        Call::Wait(..) => Reply::Queued(Err(error)),
         Call::Peek(..) => Reply::Peeked { seems_lost: false },
         Call::Forget(..) | Call::ForgetRefusals => Reply::Forgot(Err(error)),
     }

@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use super::world::{SECOND, World, key};
+use crate::store::Place;
+use crate::store::contract::Locks as _;
 use crate::store::memory::MemoryStore;
 use crate::store::queue::QueueStep;
-use crate::store::{Place, Store as _};
 
 #[derive(Clone, Copy, Debug)]
 enum Answer {

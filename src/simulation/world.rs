@@ -9,7 +9,7 @@ use crate::job::supervisor::{Event, RunPlan};
 use crate::lease::acquire::WaitLimit;
 use crate::lease::call::Call;
 use crate::lock::{Claimant, End, Key, Now, Revocation, Terms, Ttl, to_millis};
-use crate::store::Store;
+use crate::store::contract::Locks;
 use crate::store::memory::{Memory, MemoryStore};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;

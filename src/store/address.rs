@@ -16,7 +16,7 @@ use crate::url::{canonical_scheme, is_padding, split_query, takes_password_alone
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
-pub struct Address {
+pub(crate) struct Address {
     backend: &'static StoreKind,
     /// The fields, from all sources.
     pub fields: Fields,
@@ -29,7 +29,7 @@ impl Address {
     ///
     /// Returns an error, without any secret in it, if the scheme is unknown or not in
     /// this build, or if the rest does not fit the scheme.
-    pub fn read(url: &str, origin: &str) -> Result<Self, UrlError> {
+    pub(crate) fn read(url: &str, origin: &str) -> Result<Self, UrlError> {
         let url = trim_url(url);
         if url.starts_with(['"', '\'']) {
             return Err(UrlError::new(
@@ -105,14 +105,14 @@ impl Address {
     /// Returns the address of the store that the option files of MySQL's clients
     /// configure, without any fields yet.
     #[must_use]
-    pub fn of_option_files() -> Option<Self> {
+    pub(crate) fn of_option_files() -> Option<Self> {
         Self::for_first_matching_kind(|backend| backend.login == Login::OptionFiles)
     }
 
     /// Returns the address of the embedded store in the file `path`, unless the
     /// path is not UTF-8.
     #[must_use]
-    pub fn embedded(path: &Path, origin: &str) -> Option<Self> {
+    pub(crate) fn embedded(path: &Path, origin: &str) -> Option<Self> {
         let mut address = Self::for_first_matching_kind(|backend| backend.login == Login::None)?;
         address.fields.set(Field::Path, path.to_str()?, origin);
         Some(address)
@@ -126,13 +126,13 @@ impl Address {
 
     /// Returns the scheme, which names the kind of store.
     #[must_use]
-    pub fn scheme(&self) -> &'static str {
+    pub(crate) fn scheme(&self) -> &'static str {
         self.backend.scheme
     }
 
     /// Returns how to log in.
     #[must_use]
-    pub fn login(&self) -> Login {
+    pub(crate) fn login(&self) -> Login {
         self.backend.login
     }
 
@@ -142,7 +142,7 @@ impl Address {
     ///
     /// Returns an error, without any secret in it, if a field is missing or invalid,
     /// or if a file cannot be read.
-    pub fn endpoint(&self) -> Result<Box<dyn Endpoint>, UrlError> {
+    pub(crate) fn endpoint(&self) -> Result<Box<dyn Endpoint>, UrlError> {
         (self.backend.driver()?.endpoint)(&self.fields)
     }
 }

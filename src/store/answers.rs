@@ -4,30 +4,6 @@ use std::time::Duration;
 
 use crate::lock::{Holder, Key, Waiter};
 
-/// The answer to [`Store::wait`](super::Store::wait).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Waited {
-    /// The waiter's next step.
-    pub turn: Turn,
-    /// The waiter's position, if the store has looked it up.
-    pub place: Option<Place>,
-}
-
-/// A waiter's next step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Turn {
-    /// Something may have changed: check the key, then wait again.
-    Look,
-    /// Poll the key: this waiter is the first here, and the holder may leave without
-    /// a signal.
-    First,
-    /// Come back later: there are too many waiters to keep a connection for each. The
-    /// more are ahead, the longer the pause.
-    Far,
-    /// Poll the key: the store has no queue, or the wait is too short to use the queue.
-    NoQueue,
-}
-
 /// A position among the waiters of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Place {
@@ -50,7 +26,7 @@ impl Place {
     }
 }
 
-/// The answer to [`Store::page`](super::Store::page).
+/// The answer to [`Locks::page`](crate::store::contract::Locks::page).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// The rows. A short or empty page need not be the last, because obsolete rows are left out.
@@ -78,7 +54,7 @@ impl Page {
     }
 }
 
-/// What [`Store::sweep`](super::Store::sweep) has removed.
+/// What [`Admin::sweep`](crate::store::contract::Admin::sweep) has removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Swept {
     /// Leases whose holders never released them. They are now in the history.
@@ -93,7 +69,7 @@ pub struct Swept {
     pub more: bool,
 }
 
-/// How many rows of a kind [`Store::sweep`](super::Store::sweep) removes at a time.
+/// How many rows of a kind [`Admin::sweep`](crate::store::contract::Admin::sweep) removes at a time.
 pub(super) const SWEEP_BATCH_SIZE: u32 = 100;
 
 /// The result of [`Store::init`](super::Store::init).
@@ -104,7 +80,7 @@ pub enum Initialized {
     /// Tables of an earlier version were upgraded.
     Upgraded,
     /// Nothing was changed. Optional columns or indexes that could not be added may be missing;
-    /// [`Store::examine`](super::Store::examine) names them.
+    /// `dblock doctor` names them.
     Unchanged,
     /// The tables had run out of tokens, and have new ones.
     Repaired,
@@ -112,7 +88,7 @@ pub enum Initialized {
 
 /// A session on the server that locks a slot beside its lease, as with `lock=row`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct LockingSession {
+pub struct LockingSession {
     /// The server's number for the session.
     pub id: u64,
     /// The statement that shows it to an administrator, and the one that ends it.

@@ -9,7 +9,7 @@ use crate::lock::Grant;
 /// How to log in to a store, and so which sources besides its URL may contain the
 /// login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Login {
+pub(crate) enum Login {
     /// No login, because it is a file.
     None,
     /// A name and a password, from dblock's own sources. For PostgreSQL, the program also
@@ -109,7 +109,7 @@ impl StoreKind {
 
 /// Returns the capabilities of all stores in this build.
 #[must_use]
-pub fn offers() -> Vec<Capabilities> {
+pub(crate) fn offers() -> Vec<Capabilities> {
     BACKENDS
         .iter()
         .filter_map(|backend| backend.driver.as_ref())
@@ -119,7 +119,10 @@ pub fn offers() -> Vec<Capabilities> {
 
 /// Returns why the store of an endpoint cannot do what is needed, if so.
 #[must_use]
-pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -> Option<String> {
+pub(crate) fn refusal(
+    endpoint: &dyn Endpoint,
+    needs: &[(&'static str, Requirement)],
+) -> Option<String> {
     let own = endpoint.offers();
     let all = offers();
     needs
@@ -133,7 +136,7 @@ pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -
     not(feature = "mysql"),
     expect(unused_variables, reason = "only MySQL needs them")
 )]
-pub fn fence(table: &str, grant: &Grant) -> Option<String> {
+pub(crate) fn fence(table: &str, grant: &Grant) -> Option<String> {
     #[cfg(feature = "mysql")]
     return Some(super::mysql::fence_sql(table, grant));
     #[cfg(not(feature = "mysql"))]

@@ -23,7 +23,7 @@ pub enum Feature {
 
 /// A requirement that an option or a command places on the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Requirement {
+pub(crate) enum Requirement {
     /// This feature.
     Feature(Feature),
     /// A lease of this length.
@@ -91,7 +91,7 @@ impl Capabilities {
 impl Requirement {
     /// Returns the requirements of a lock with these terms, each with the name of its option.
     #[must_use]
-    pub fn of_lock(ttl: Ttl, terms: &Terms) -> Vec<(&'static str, Self)> {
+    pub(crate) fn of_lock(ttl: Ttl, terms: &Terms) -> Vec<(&'static str, Self)> {
         let closing = Self::Feature(Feature::Closing);
 
         let mut needs = Vec::new();

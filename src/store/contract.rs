@@ -1,14 +1,15 @@
 //! The contract of a store. One suite of tests checks it for every store.
 
+use std::any::Any;
 use std::collections::HashMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use super::answers::{Connected, Initialized, LockingSession, Page, Swept, Turn, Waited};
+use super::answers::{Connected, Initialized, LockingSession, Page, Swept};
 use super::declarations::Declarations;
 use super::error::{Result, StoreError};
 use super::finding::Finding;
-use super::history::{HistoryPage, Recent, RunContext, Span};
+use super::history::{HistoryPage, HostMatch, Retention, RunContext, Span};
 use super::queue::QueueStep;
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -16,7 +17,7 @@ use crate::lock::{
     Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
 use crate::records::Mark;
-use crate::schedule::{CheckIn, Schedule, ScheduleState, ScheduledStart};
+use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart};
 use crate::system::clock::Tick;
 
 /// A database that holds locks.
@@ -31,7 +32,7 @@ use crate::system::clock::Tick;
 ///   their bytes are equal.
 /// - **Tokens rise.** Each grant of a key has a larger token than all earlier ones,
 ///   even after a release, takeover or restart.
-/// - **Owner check.** [`renew`](Store::renew) and [`release`](Store::release) change
+/// - **Owner check.** [`renew`](Locks::renew) and [`release`](Locks::release) change
 ///   nothing unless the row belongs to the grant.
 /// - **Answers are not errors.** Busy, lost and not held are answers. The variant of
 ///   an error says what is known about the outcome: after [`StoreError::Unavailable`]
@@ -39,15 +40,69 @@ use crate::system::clock::Tick;
 /// - **No retry after an unknown outcome.** A call may repeat a step that is known to have had
 ///   no effect, such as a conditional write that lost a race. All other retries are the caller's.
 /// - **Calls end in time**: within the limits given to
-///   [`Endpoint::open`](super::Endpoint::open), even if the database blocks them.
+///   `Endpoint::open`, even if the database blocks them.
 /// - **The store manages its connections.** It connects when a call needs it, and
 ///   drops a connection that may be out of sync. A caller that retries after an error
 ///   gets a new one.
 ///
-/// Exclusion needs only the first six methods. The others have defaults for a store
-/// without the feature; [`Endpoint::offers`](super::Endpoint::offers) lists the features
-/// in advance. Each method returns a [`StoreError`] if there is no answer.
-pub trait Store: Debug + Send {
+/// A method has a default only if a store may do without it. `Endpoint::offers` lists a store's
+/// features in advance.
+pub trait Backend: Locks + Waiters + Records + History + Admin + Link + Debug + Send {}
+
+impl<S: Locks + Waiters + Records + History + Admin + Link + Debug + Send> Backend for S {}
+
+impl dyn Backend + '_ {
+    /// Applies a rule to the rows of a key, and returns the answer that took effect: one, or one
+    /// from each server of a quorum. See [`Records::apply_rule`].
+    pub fn amend<T: Send + 'static>(
+        &mut self,
+        key: &Key,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        self.amend_for(Amendment::Decision, key, rule)
+    }
+
+    /// Like [`amend`](Self::amend), for a purpose that lets the store save work.
+    pub(crate) fn amend_for<T: Send + 'static>(
+        &mut self,
+        amendment: Amendment<'_>,
+        key: &Key,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        let answers = self.apply_rule(key, amendment, &|rows, now| Box::new(rule(rows, now)))?;
+        let typed = answers
+            .into_iter()
+            .flat_map(|answer| answer.downcast::<T>());
+        Ok(typed.map(|answer| *answer).collect())
+    }
+
+    /// Returns the schedule state of a key, or of all keys, by key.
+    pub fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        Ok(self.declarations(key)?.schedules)
+    }
+
+    /// Records the start of a scheduled job in its key's schedule state, and returns that state.
+    pub(crate) fn check_in(&mut self, call: &CheckIn) -> Result<ScheduleState> {
+        let states = self.amend(&call.key, |rows, now| call.apply(rows, now))?;
+        let state = ScheduleState::choose_quorum_answer(states)
+            .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
+
+        if state.will_poll() {
+            self.pause_until_next_poll();
+        }
+        Ok(state)
+    }
+
+    /// Notes the end of a scheduled run in the schedule state of its key, before the release.
+    pub(crate) fn note_run(&mut self, entry: &Entry, start: &ScheduledStart) -> Result<()> {
+        let rule = |rows: &mut Rows, now| schedule::record_run_end(rows, entry, start, now);
+        self.amend_for(Amendment::EndOfRun, &entry.grant.key, rule)
+            .map(drop)
+    }
+}
+
+/// Leases and blocks.
+pub trait Locks {
     /// Tries to take a slot of the key, after removing what the request's earlier
     /// attempts may have left. Refuses a table that cannot guarantee exclusion.
     fn acquire(&mut self, request: &Request) -> Result<Acquired>;
@@ -56,7 +111,7 @@ pub trait Store: Debug + Send {
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed>;
 
     /// Releases a lease, and records its end in the history and in the key's schedule.
-    /// The history may be off; see [`Limits::history`](super::Limits::history).
+    /// The history may be off; see `Limits::history`.
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released>;
 
     /// Revokes a lease: it cannot be renewed any more, and its holder learns of this
@@ -74,112 +129,52 @@ pub trait Store: Debug + Send {
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
 
     /// Returns the rows of a key if they can be read by the deadline, without a login or a write.
-    #[doc(hidden)]
-    fn peek(&mut self, _key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
-        None
-    }
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>>;
 
     /// Returns up to `limit` rows of all keys after a position, by key and slot, like
-    /// [`holders`](Store::holders). A store that may have many rows does not keep
+    /// [`holders`](Self::holders). A store that may have many rows does not keep
     /// more of them in memory.
-    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        Ok(Page::from_rows(self.holders(None)?, after, limit))
-    }
-
-    /// Registers a waiter for a key. Returns when the key may be free, when
-    /// `limit` has passed, or earlier. The waiter must call again, or it is forgotten
-    /// after [`WAITER_FORGOTTEN`].
-    fn wait(&mut self, _waiter: &Waiter, _limit: Duration) -> Result<Waited> {
-        Ok(Waited {
-            turn: Turn::NoQueue,
-            place: None,
-        })
-    }
-
-    /// Takes one step in the key's queue, in place of [`wait`](Store::wait). Returns `None` if the
-    /// store keeps no order among its waiters.
-    #[doc(hidden)]
-    #[expect(
-        private_interfaces,
-        reason = "only dblock itself calls or overrides it"
-    )]
-    fn step_in_queue(&mut self, _waiter: &Waiter, _limit: Duration) -> Option<Result<QueueStep>> {
-        None
-    }
-
-    /// Returns the waiters of a key, or of all keys, by key and order of arrival.
-    fn waiters(&mut self, _key: Option<&Key>) -> Result<Vec<Waiter>> {
-        Ok(Vec::new())
-    }
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page>;
 
     /// Blocks new grants of a key, or changes the length and the reason (the
     /// claimant's note) of its block.
-    fn block(&mut self, _key: &Key, _length: Option<Duration>, _claimant: &Claimant) -> Result<()> {
-        Err(StoreError::not_offered("blocks"))
-    }
+    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()>;
 
     /// Removes the block of a key. Returns whether there was one.
-    fn unblock(&mut self, _key: &Key) -> Result<bool> {
-        Ok(false)
-    }
+    fn unblock(&mut self, key: &Key) -> Result<bool>;
+}
 
-    /// Returns the schedule state of a key, or of all keys, by key.
-    fn logbooks(&mut self, _key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        Ok(Vec::new())
-    }
+/// The queue of each key.
+pub trait Waiters {
+    /// Takes one step in the key's queue, and sleeps for at most `limit`. The first step registers
+    /// the waiter. It must call again, or it is forgotten after [`WAITER_FORGOTTEN`].
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep>;
 
-    /// Like `logbooks`, together with the services.
-    #[doc(hidden)]
-    #[expect(
-        private_interfaces,
-        reason = "only dblock itself calls or overrides it"
-    )]
-    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
-        Ok(Declarations {
-            schedules: self.logbooks(key)?,
-            services: Vec::new(),
-        })
-    }
+    /// Returns the waiters of a key, or of all keys, by key and order of arrival.
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>>;
+}
 
-    /// Records the start of a scheduled job in its key's schedule state, and returns that state.
-    #[doc(hidden)]
-    fn check_in(&mut self, _start: &CheckIn) -> Result<ScheduleState> {
-        Err(StoreError::not_offered("schedules"))
-    }
-
-    /// Applies a rule to the rows of a key. The rule may change only rows that hold no lease or
-    /// block. It runs again after a concurrent change, and once on each server of a quorum.
-    #[doc(hidden)]
-    fn amend(&mut self, _key: &Key, _rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        Err(StoreError::not_offered("alerts"))
-    }
-
-    /// Like `amend`, for a rule that uses only these slots. The store need not read the others.
-    #[doc(hidden)]
-    fn amend_slots(
-        &mut self,
-        key: &Key,
-        _slots: &[u16],
-        rule: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<()> {
-        self.amend(key, rule)
-    }
+/// The records of each key: schedules, services, and what `--once`, `--order` and alerts remember.
+pub trait Records {
+    /// Returns the schedules and services of a key, or of all keys.
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations>;
 
     /// Returns a key's marks for `--once` and `--order`, from each server of a quorum.
-    #[doc(hidden)]
-    fn marks(&mut self, _key: &Key) -> Result<Vec<Mark>> {
-        Ok(Vec::new())
-    }
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>>;
 
-    /// Notes the end of a scheduled run in the schedule state of its key, before the release.
-    fn note_run(&mut self, _entry: &Entry, _start: &ScheduledStart) -> Result<()> {
-        Ok(())
-    }
+    /// Applies a rule to the rows of a key. The rule may change only rows that hold no lease or
+    /// block. It runs again after a concurrent change, and once on each server of a quorum. Returns
+    /// the answer that took effect on each server. Callers use `amend`, which keeps its type.
+    fn apply_rule(
+        &mut self,
+        key: &Key,
+        amendment: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>>;
 
     /// Tries to end a run with one commit: applies a rule to the records of its key, releases the
     /// lease, and adds the entry with its context to the history. Returns whether the lease has
     /// ended. If not, the other steps may be partly done, and the caller runs each step separately.
-    #[doc(hidden)]
     fn release_with_records(
         &mut self,
         _entry: &Entry,
@@ -196,30 +191,43 @@ pub trait Store: Debug + Send {
     ///
     /// After an error, a failover may lose those writes. The next call goes to another primary, if
     /// there is one, so the caller repeats them and asks again.
-    #[doc(hidden)]
-    fn await_replicas(&mut self) -> Result<()> {
-        Ok(())
-    }
+    fn await_replicas(&mut self) -> Result<()>;
 
-    /// Returns the schedule in each of [`logbooks`](Store::logbooks).
-    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>> {
-        let states = self.logbooks(key)?.into_iter();
-        Ok(states.map(|state| state.job.schedule()).collect())
-    }
+    /// Tells the store that its next call is seconds away. Hundreds of starts may be polling, so
+    /// the store should disconnect from a server that allows few connections.
+    fn pause_until_next_poll(&mut self) {}
 
     /// Removes the schedule or the service of a key, and what `--once` and `--order` remember. Returns whether
     /// there was any.
-    fn retire(&mut self, _key: &Key) -> Result<bool> {
-        Ok(false)
-    }
+    fn retire(&mut self, key: &Key) -> Result<bool>;
+}
 
+/// A pure function that reads and changes the rows of a key.
+pub type Rule<'a> = dyn Fn(&mut Rows, Now) -> RuleAnswer + Sync + 'a;
+
+/// What a [`Rule`] returns. It is boxed, because a method of `dyn Backend` cannot be generic.
+pub type RuleAnswer = Box<dyn Any + Send>;
+
+/// Why a rule is applied. A store may save work for the last two.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Amendment<'a> {
+    /// The caller acts on the answer, so the rule needs the latest rows and the exact time.
+    Decision,
+    /// The rule records the end of a run in its schedule, just before the release.
+    EndOfRun,
+    /// Like `Decision`, but the rule uses only these slots, of the thousands that a ledger may have.
+    OfSlots(&'a [u16]),
+}
+
+/// Ended leases and skipped starts. The defaults are for a store without a history: a job must run
+/// there too, so only the calls that have no meaning without one fail.
+pub trait History {
     /// Records the end of a lease that is already over.
     fn record(&mut self, _entry: &Entry) -> Result<()> {
         Ok(())
     }
 
     /// Returns whether a release has left its entry out, because the store had no space for it.
-    #[doc(hidden)]
     fn has_found_history_full(&mut self) -> bool {
         false
     }
@@ -231,30 +239,17 @@ pub trait Store: Debug + Send {
 
     /// Like `history`, but reads only the next page of `span`, in a time that does not depend on
     /// the size of the history. The query's limit applies to this page.
-    fn history_page(&mut self, _query: &Query, _span: Span) -> Result<HistoryPage> {
+    fn history_page(
+        &mut self,
+        _query: &Query,
+        _span: Span,
+        _host: HostMatch,
+    ) -> Result<HistoryPage> {
         Err(StoreError::not_offered("run history"))
-    }
-
-    /// Like `history_page`, but the query's host is only a preselection. The page has at least the
-    /// entries of each host whose name has the same first label, in any case.
-    #[doc(hidden)]
-    fn history_page_of_similar_hosts(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        let of_all_hosts = Query {
-            host: None,
-            ..query.clone()
-        };
-        self.history_page(&of_all_hosts, span)
-    }
-
-    /// Returns the last `per_key` entries and successes of each of these keys that has any.
-    /// A key whose last entries were all released by hand has no successes.
-    fn recent(&mut self, _keys: &[Key], _per_key: u32) -> Result<HashMap<Key, Recent>> {
-        Ok(HashMap::new())
     }
 
     /// Returns the last `limit` entries of each key within its span, in any order. If the spans go
     /// forwards, which all or none must, it returns the first entries instead.
-    #[doc(hidden)]
     fn last_entries(
         &mut self,
         _searches: &[(Key, Span)],
@@ -280,34 +275,25 @@ pub trait Store: Debug + Send {
     }
 
     /// Adds a run's context to its history entry.
-    #[doc(hidden)]
     fn keep_context(&mut self, _grant: &Grant, _context: &RunContext) -> Result<()> {
         Ok(())
     }
 
     /// Returns the contexts that were kept for these grants.
-    #[doc(hidden)]
     fn contexts(&mut self, _grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
         Ok(HashMap::new())
     }
 
-    /// Makes later releases and skips delete some of their key's entries and counters
-    /// that are older than `keep`, but never its last success.
-    fn set_retention(&mut self, _keep: Duration) {}
-
-    /// Like `set_retention`, but only if the store was created with trimming enabled, or after
-    /// [`enable_trimming`](Store::enable_trimming).
-    #[doc(hidden)]
-    fn set_retention_if_enabled(&mut self, _keep: Duration) {}
+    /// Makes later releases and skips delete some of their key's old entries and counters, but
+    /// never its last success.
+    fn set_retention(&mut self, _retention: Retention) {}
 
     /// Lets the runs of all hosts delete old history from now on.
-    #[doc(hidden)]
     fn enable_trimming(&mut self) -> Result<()> {
         Err(StoreError::not_offered("run history"))
     }
 
-    /// Counts an attempt that gave up because the key was busy. Does nothing without
-    /// a history.
+    /// Counts an attempt that gave up because the key was busy.
     fn skip(&mut self, _skip: &Skip) -> Result<()> {
         Ok(())
     }
@@ -323,7 +309,10 @@ pub trait Store: Debug + Send {
     ) -> Result<Vec<Skips>> {
         Ok(Vec::new())
     }
+}
 
+/// What `gc`, `init`, `doctor` and `force-release` need.
+pub trait Admin {
     /// Deletes some obsolete data: rows that no longer prevent a grant, waiters that
     /// are gone, and history entries and skip counters older than `keep`. Call it
     /// until nothing is left. Each row is checked again as it is deleted, and no
@@ -340,8 +329,7 @@ pub trait Store: Debug + Send {
     }
 
     /// Returns a finding about missing columns, tables or indexes that locks can work without.
-    /// [`init`](Store::init) may succeed even if it cannot add some of them. Changes nothing.
-    #[doc(hidden)]
+    /// [`init`](Self::init) may succeed even if it cannot add some of them. Changes nothing.
     fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
         Ok(None)
     }
@@ -363,22 +351,6 @@ pub trait Store: Debug + Send {
         Ok(None)
     }
 
-    /// The former name of [`cluster_id`](Store::cluster_id).
-    #[deprecated(since = "0.2.0", note = "use `cluster_id`")]
-    fn realm(&mut self) -> Result<Option<String>> {
-        self.cluster_id()
-    }
-
-    /// Returns the session that locks the slot of a grant, with `lock=row` or `lock=session`.
-    #[doc(hidden)]
-    #[expect(
-        private_interfaces,
-        reason = "only dblock itself calls or overrides it"
-    )]
-    fn locking_session(&mut self, _grant: &Grant) -> Result<Option<LockingSession>> {
-        Ok(None)
-    }
-
     /// Describes the sessions that currently block the tables, one line each. If none
     /// is visible and some queries were refused, [`StoreError::Denied`] names the
     /// missing privileges.
@@ -386,12 +358,14 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
-    /// Returns the details of each new connection once, for logging. A store without a
-    /// server has none.
-    fn take_connected(&mut self) -> Option<Connected> {
-        None
+    /// Returns the session that locks the slot of a grant, with `lock=row` or `lock=session`.
+    fn locking_session(&mut self, _grant: &Grant) -> Result<Option<LockingSession>> {
+        Ok(None)
     }
+}
 
+/// The connection to the server, or the open file.
+pub trait Link {
     /// Connects or opens the file ahead of the first call, which reports any error.
     /// Requests no lock.
     fn prepare(&mut self) {}
@@ -403,8 +377,13 @@ pub trait Store: Debug + Send {
     /// Lets the next call send a password that the server has just refused. Normally such a
     /// password is not retried for several seconds, because servers lock an account after a few
     /// refusals.
-    #[doc(hidden)]
     fn forget_refusals(&mut self) {}
+
+    /// Returns the details of each new connection once, for logging. A store without a
+    /// server has none.
+    fn take_connected(&mut self) -> Option<Connected> {
+        None
+    }
 
     /// Returns whether a process should drop the store before it exits. A server may log an
     /// aborted connection, or keep its session.
@@ -431,76 +410,3 @@ pub trait Canceller: Debug + Send {
 /// After this time without a call, a waiter no longer counts. It is long enough for
 /// waiters without a connection.
 pub const WAITER_FORGOTTEN: Duration = Duration::from_secs(90);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::lock::{Kind, State, Token};
-
-    /// A store with only the required methods.
-    #[derive(Debug)]
-    struct Plain(Vec<Holder>);
-
-    impl Store for Plain {
-        fn acquire(&mut self, _: &Request) -> Result<Acquired> {
-            Ok(Acquired::Busy(self.0.clone()))
-        }
-
-        fn renew(&mut self, _: &Grant, _: Ttl, _: Revive) -> Result<Renewed> {
-            Ok(Renewed::Lost(self.0.clone()))
-        }
-
-        fn release(&mut self, _: &Grant, _: End, _: Option<&Entry>) -> Result<Released> {
-            Ok(Released::NotHeld)
-        }
-
-        fn revoke(&mut self, _: &Grant, _: &Revocation) -> Result<bool> {
-            Ok(false)
-        }
-
-        fn forget(&mut self, _: &Key, _: &[Owner]) -> Result<()> {
-            Ok(())
-        }
-
-        fn holders(&mut self, _: Option<&Key>) -> Result<Vec<Holder>> {
-            Ok(self.0.clone())
-        }
-    }
-
-    fn row(key: &str, slot: u16) -> Holder {
-        Holder {
-            grant: Grant {
-                key: Key::new(key).expect("a key"),
-                slot,
-                owner: Owner::generate(),
-                token: Token(1),
-            },
-            state: State::Held,
-            remaining: Duration::ZERO,
-            acquired_at: None,
-            held: Duration::ZERO,
-            renewals: 0,
-            ttl: Duration::ZERO,
-            slots: 2,
-            kind: Kind::Run,
-            claimant: Claimant::default(),
-            revocation: None,
-        }
-    }
-
-    #[test]
-    fn default_paging_returns_each_row_once() {
-        let rows = [row("a", 0), row("a", 1), row("b", 0), row("b", 1)];
-        let mut store = Plain(rows.to_vec());
-        let mut seen = Vec::new();
-        let mut place = None;
-        for expected in [3, 1] {
-            let page = store.page(place.as_ref(), 3).expect("a page");
-            assert_eq!(page.rows.len(), expected);
-            seen.extend(page.rows);
-            place = page.next;
-        }
-        assert_eq!((seen, place), (rows.to_vec(), None));
-        assert_eq!(store.page(None, 4).expect("a page").next, None);
-    }
-}

@@ -7,9 +7,9 @@ use crate::schedule::ScheduleState;
 /// The schedules and the services of some keys, each sorted by key. They are read together, because
 /// a key-value store has to list all of its keys for either.
 #[derive(Debug, Default)]
-pub(crate) struct Declarations {
-    pub schedules: Vec<ScheduleState>,
-    pub services: Vec<Service>,
+pub struct Declarations {
+    pub(crate) schedules: Vec<ScheduleState>,
+    pub(crate) services: Vec<Service>,
 }
 
 impl Declarations {

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use super::capabilities::Capabilities;
-use super::contract::Store;
+use super::contract::Backend;
 use super::fields::{Fields, UrlFields};
 use super::url_error::UrlError;
 use crate::lock::Grant;
@@ -52,7 +52,7 @@ impl Limits {
 
 /// When a MySQL replica may answer a read, because none of several hosts accepts writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReplicaReads {
+pub enum ReplicaReads {
     /// For callers that act on the answer.
     Never,
     /// For monitoring, whose URL may list only replicas. A host that is down may be the primary.
@@ -66,15 +66,10 @@ pub(crate) enum ReplicaReads {
 /// The parsed address of a store, with its secret.
 pub trait Endpoint: Debug + Send + Sync {
     /// Returns a store that connects at its first call.
-    fn open(&self, limits: Limits) -> Box<dyn Store>;
+    fn open(&self, limits: Limits) -> Box<dyn Backend>;
 
     /// Like `open`, for a caller that may accept rows from a replica.
-    #[doc(hidden)]
-    #[expect(
-        private_interfaces,
-        reason = "only dblock itself calls or overrides it"
-    )]
-    fn open_with(&self, limits: Limits, _replica_reads: ReplicaReads) -> Box<dyn Store> {
+    fn open_with(&self, limits: Limits, _replica_reads: ReplicaReads) -> Box<dyn Backend> {
         self.open(limits)
     }
 
@@ -82,7 +77,6 @@ pub trait Endpoint: Debug + Send + Sync {
     ///
     /// Messages show this text. It must not change, because a host's files and sockets are named
     /// after its checksum, and processes of different versions have to agree on those names.
-    #[doc(hidden)]
     fn identity(&self) -> String {
         format!("{self:?}")
     }
@@ -96,7 +90,6 @@ pub trait Endpoint: Debug + Send + Sync {
     /// Returns when a call sent at `asked` has gone unanswered for longer than network latency
     /// explains: at least `timeout` later. Returns `None` while a store of this endpoint is logging
     /// in.
-    #[doc(hidden)]
     fn overdue_at(&self, asked: Tick, timeout: Duration) -> Option<Tick> {
         Some(asked + timeout)
     }

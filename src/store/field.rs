@@ -48,8 +48,7 @@ impl From<Field> for AnyField {
 
 /// A part of a store's address or login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the man page describes them")]
-pub enum Field {
+pub(crate) enum Field {
     Path,
     Host,
     Port,
@@ -72,7 +71,7 @@ pub enum Field {
 
 impl Field {
     /// All fields.
-    pub const ALL: [Self; 18] = [
+    pub(crate) const ALL: [Self; 18] = [
         Self::Path,
         Self::Host,
         Self::Port,
@@ -95,7 +94,7 @@ impl Field {
 
     /// Returns the field's name in files and URLs.
     #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Path => "path",
             Self::Host => "host",
@@ -121,7 +120,7 @@ impl Field {
     /// Returns the field with this name, in which `-` and `_` are the same, as in
     /// MySQL's own files.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         let name = name.replace('_', "-");
         Self::ALL.into_iter().find(|field| field.name() == name)
     }

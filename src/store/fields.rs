@@ -33,7 +33,7 @@ struct FieldValue {
 
 /// Values from one or several sources.
 #[derive(Clone, Default)]
-pub struct Fields {
+pub(crate) struct Fields {
     values: BTreeMap<AnyField, FieldValue>,
     /// Per-host passwords, used if none is given. Set after the sources are merged.
     pub(crate) passwords: Passwords,
@@ -67,24 +67,24 @@ impl fmt::Debug for Fields {
 /// The public accessors, which take only a [`Field`].
 impl Fields {
     /// Sets a field. `origin` names the value's source in messages.
-    pub fn set(&mut self, field: Field, text: impl Into<String>, origin: &str) {
+    pub(crate) fn set(&mut self, field: Field, text: impl Into<String>, origin: &str) {
         self.insert(field, text, origin);
     }
 
     /// Removes the value of a field.
-    pub fn unset(&mut self, field: Field) {
+    pub(crate) fn unset(&mut self, field: Field) {
         self.remove(field);
     }
 
     /// Returns the value of a field.
     #[must_use]
-    pub fn get(&self, field: Field) -> Option<&str> {
+    pub(crate) fn get(&self, field: Field) -> Option<&str> {
         self.text(field)
     }
 
     /// Returns the source of a field's value.
     #[must_use]
-    pub fn origin(&self, field: Field) -> Option<&str> {
+    pub(crate) fn origin(&self, field: Field) -> Option<&str> {
         self.text_and_origin(field).map(|(_, origin)| origin)
     }
 }
@@ -156,7 +156,7 @@ impl Fields {
     /// because the port of one does not belong to the host of another. `localhost` is
     /// the exception, because its socket's path often comes from another source. Likewise, a
     /// weaker source adds no authorities to those of a stronger one.
-    pub fn fill(&mut self, weaker: &Self) {
+    pub(crate) fn fill(&mut self, weaker: &Self) {
         use Field::{Host, Port, Protocol, Socket};
 
         let has_remote_host = self.get(Host).is_some_and(|host| host != "localhost");
@@ -175,11 +175,6 @@ impl Fields {
                 self.values.entry(field).or_insert_with(|| value.clone());
             }
         }
-    }
-
-    /// Overwrites values with those of a stronger source.
-    pub fn overrule(&mut self, stronger: &Self) {
-        self.values.extend(stronger.values.clone());
     }
 }
 

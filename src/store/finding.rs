@@ -29,10 +29,10 @@ impl Severity {
 }
 
 /// The name of the check that a host accepts writes. One writable host is enough.
-pub const WRITABLE: &str = "writable";
+pub(crate) const WRITABLE: &str = "writable";
 
 /// The name of the check that a host is connected to its cluster, if it has one.
-pub const CLUSTER: &str = "cluster";
+pub(crate) const CLUSTER: &str = "cluster";
 
 /// The name of the finding that a host applies another's commits, although it accepts writes.
 pub(crate) const REPLICA_CHECK: &str = "replica";

@@ -9,7 +9,8 @@ use crate::records::RunDetails;
 
 /// Whether runs delete old history.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) enum Retention {
+pub enum Retention {
+    /// Runs delete nothing.
     #[default]
     Forever,
     /// Runs delete history that is older than this.
@@ -31,7 +32,7 @@ impl Retention {
 
 /// How [`Query::host`](crate::lock::Query::host) selects entries.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum HostMatch {
+pub enum HostMatch {
     Exact,
     /// By the part of the name before its first dot, in any case.
     FirstLabel,
@@ -107,7 +108,7 @@ impl Recent {
     /// Reads the last `per_key` entries and successes of each key that has any. `last_entries` is the
     /// store's method of that name. `successes_in` says where a key's older successes can be, so that
     /// the search can skip a year of failures. If it returns `None`, they are not needed.
-    pub(crate) fn read(
+    pub fn read(
         keys: &[Key],
         per_key: u32,
         successes_in: impl Fn(&Key) -> Option<Span>,

@@ -6,13 +6,10 @@ use std::fmt::Debug;
 use std::ops::DerefMut;
 use std::time::Duration;
 
-use super::parts::Amendment;
-use super::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
-use super::queue::QueueStore;
-use super::{
-    Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Place,
-    Released, Renewed, Result, Revive, RunContext, Swept, Turn, WAITER_FORGOTTEN, Waited,
-};
+use super::contract::{Admin, History, Link, Locks, Records, Waiters};
+use super::contract::{Amendment, Rule, RuleAnswer};
+use super::queue::QueueStep;
+use super::{Acquired, End, Page, Place, Released, Renewed, Result, Revive, WAITER_FORGOTTEN};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, Token, Ttl, Waiter,
@@ -26,7 +23,9 @@ use crate::system::clock::Tick;
 /// The whole state of the store.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Memory {
+    /// The clock, which the caller sets.
     pub now: Now,
+    /// The rows of each key.
     pub keys: BTreeMap<Key, Rows>,
     /// In the order of arrival, each with the time of its last call.
     pub waiters: Vec<(Waiter, i64)>,
@@ -78,11 +77,7 @@ impl Memory {
     }
 }
 
-impl<A: Access> Backend for MemoryStore<A> {
-    fn as_history(&mut self) -> Option<&mut dyn History> {
-        None
-    }
-}
+impl<A: Access> History for MemoryStore<A> {}
 
 impl<A: Access> Locks for MemoryStore<A> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
@@ -146,11 +141,7 @@ impl<A: Access> Locks for MemoryStore<A> {
 }
 
 impl<A: Access> Waiters for MemoryStore<A> {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        None
-    }
-
-    fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<Waited> {
+    fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<QueueStep> {
         let mut memory = self.0.lock();
         let now = memory.now.clock;
         let waiters = &mut memory.waiters;
@@ -159,8 +150,8 @@ impl<A: Access> Waiters for MemoryStore<A> {
             None => waiters.push((waiter.clone(), now)),
         }
 
-        Ok(Waited {
-            turn: Turn::NoQueue,
+        Ok(QueueStep::Unordered {
+            must_poll: true,
             place: Some(Place::in_queue(waiter, &memory.queue(Some(&waiter.key)))),
         })
     }
@@ -183,86 +174,24 @@ impl<A: Access> Records for MemoryStore<A> {
         Ok(self.0.lock().read(Some(key), Mark::read))
     }
 
-    fn amend<T: Send>(
+    fn apply_rule(
         &mut self,
         key: &Key,
-        _: Amendment,
-        rule: impl Fn(&mut Rows, Now) -> T + Sync,
-    ) -> Result<Vec<T>> {
+        _: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>> {
         Ok(vec![self.0.lock().apply(key, rule)?])
-    }
-
-    fn release_with_records(
-        &mut self,
-        _: &Entry,
-        _: End,
-        _: Option<&RunContext>,
-        _: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<bool> {
-        Ok(false)
     }
 
     fn await_replicas(&mut self) -> Result<()> {
         Ok(())
     }
 
-    fn pause_until_next_poll(&mut self) {}
-
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.0.lock().apply(key, |rows, _| records::retire(rows))
     }
 }
 
-impl<A: Access> Admin for MemoryStore<A> {
-    fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
-        Ok(Swept::default())
-    }
+impl<A: Access> Admin for MemoryStore<A> {}
 
-    fn init(&mut self) -> Result<Initialized> {
-        Ok(Initialized::Unchanged)
-    }
-
-    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
-        Ok(None)
-    }
-
-    fn examine(&mut self) -> Result<Vec<Finding>> {
-        Ok(Vec::new())
-    }
-
-    fn time(&mut self) -> Result<Option<i64>> {
-        Ok(None)
-    }
-
-    fn cluster_id(&mut self) -> Result<Option<String>> {
-        Ok(None)
-    }
-
-    fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {
-        Ok(None)
-    }
-
-    fn blockers(&mut self) -> Result<Vec<String>> {
-        Ok(Vec::new())
-    }
-}
-
-impl<A: Access> Link for MemoryStore<A> {
-    fn prepare(&mut self) {}
-
-    fn rest(&mut self) {}
-
-    fn forget_refusals(&mut self) {}
-
-    fn take_connected(&mut self) -> Option<Connected> {
-        None
-    }
-
-    fn needs_disconnect(&self) -> bool {
-        true
-    }
-
-    fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        None
-    }
-}
+impl<A: Access> Link for MemoryStore<A> {}

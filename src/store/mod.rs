@@ -8,8 +8,8 @@
 //
 // | file | contents |
 // |---|---|
-// | `contract.rs` | [`Store`]: what every store does, and what it may offer |
-// | `parts.rs` | the private traits that the built-in stores implement, and `Store` derived from them |
+// | `contract.rs` | `Backend`: what every store does, and what it may offer |
+// | `public.rs` | [`Store`]: the few calls that the library offers |
 // | `answers.rs`, `error.rs` | the results of calls |
 // | `phrases.rs` | the words by which dblock recognises its own errors |
 // | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
@@ -24,7 +24,6 @@
 // | `net/` | connections to servers |
 // | `tls/` | TLS settings, and the verification of a server's certificate |
 // | `quotation.rs` | a server's text in a message |
-// | `amend.rs` | applying a rule to the records of a key |
 // | `retry.rs` | calls with retries |
 // | `history.rs` | pages of the history, and a key's recent entries |
 // | `finding.rs` | the findings of `dblock doctor` |
@@ -39,14 +38,13 @@
     )
 )]
 
-mod address;
-mod amend;
-mod answers;
+pub(crate) mod address;
+pub(crate) mod answers;
 mod backends;
 mod capabilities;
-mod contract;
-mod declarations;
-mod endpoint;
+pub(crate) mod contract;
+pub(crate) mod declarations;
+pub(crate) mod endpoint;
 mod error;
 #[cfg(feature = "etcd")]
 mod etcd;
@@ -56,29 +54,28 @@ mod finding;
 #[cfg(test)]
 #[cfg(feature = "default")]
 mod fixtures;
-mod history;
+pub(crate) mod history;
 mod keywords;
 #[cfg(feature = "net")]
 mod kv;
-#[doc(hidden)] // For the simulation, and for the contract suite that checks it.
-pub mod memory;
+pub(crate) mod memory;
 #[cfg(feature = "mysql")]
 mod mysql;
 #[cfg(feature = "net")]
 mod net;
-mod parts;
 mod password_command;
 mod passwords;
 pub(crate) mod phrases;
 #[cfg(feature = "postgres")]
 mod postgres;
+mod public;
 pub(crate) mod queue;
 #[cfg(feature = "net")]
 mod quotation;
 #[cfg(feature = "redis")]
 mod redis;
-pub mod retry;
-mod secret;
+pub(crate) mod retry;
+pub(crate) mod secret;
 #[cfg(test)]
 pub(crate) mod simulated;
 #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
@@ -91,37 +88,29 @@ mod url_error;
 #[cfg(feature = "zookeeper")]
 mod zookeeper;
 
-pub use crate::compat::calls::{Answer, Call, Reply};
-pub use crate::lock::{Acquired, End, Released, Renewed, Revive};
-pub use address::{Address, endpoint};
-pub use answers::{Connected, Initialized, Page, Place, Swept, Turn, Waited};
-pub use backends::{Login, fence, offers, refusal};
-#[deprecated = "use `Capabilities`"]
-#[cfg_attr(not(whole_api), doc(hidden))]
-pub use capabilities::Capabilities as Offers;
-#[deprecated = "use `Requirement`"]
-#[cfg_attr(not(whole_api), doc(hidden))]
-pub use capabilities::Requirement as Need;
-pub use capabilities::{Capabilities, Feature, Requirement};
-pub use contract::{Canceller, Store, WAITER_FORGOTTEN};
-pub use endpoint::{Endpoint, Limits};
+pub use crate::lock::answer::{End, Released, Renewed};
+pub use answers::Initialized;
 pub use error::StoreError;
-pub use field::Field;
-pub use fields::Fields;
-pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
-pub use history::{HistoryPage, Recent, Span};
-pub use secret::Secret;
+pub use public::Store;
 pub use url_error::UrlError;
 
-pub(crate) use field::{AnyField, Extra};
-pub(crate) use {
-    amend::amend, answers::LockingSession, declarations::Declarations, endpoint::ReplicaReads,
-    fields::LoginSource, fields::RefusalAdvice, finding::GROWTH_CHECK, finding::JOBS_CHECK,
-    finding::ORIGIN_CHECK, finding::REPLICA_CHECK, finding::TRIMMING_CHECK, history::RunContext,
-    password_command::PasswordCommand, passwords::Passwords,
+pub(crate) use crate::lock::{Acquired, Revive};
+pub(crate) use address::{Address, endpoint};
+pub(crate) use answers::{Connected, LockingSession, Page, Place, Swept};
+pub(crate) use backends::{Login, fence, offers, refusal};
+pub(crate) use capabilities::{Capabilities, Feature, Requirement};
+pub(crate) use contract::{Amendment, Backend, Canceller, WAITER_FORGOTTEN};
+pub(crate) use declarations::Declarations;
+pub(crate) use endpoint::{Endpoint, Limits, ReplicaReads};
+pub(crate) use field::{AnyField, Extra, Field};
+pub(crate) use fields::{Fields, LoginSource, RefusalAdvice};
+pub(crate) use finding::{
+    CLUSTER, Finding, GROWTH_CHECK, JOBS_CHECK, ORIGIN_CHECK, REPLICA_CHECK, Severity,
+    TRIMMING_CHECK, WRITABLE,
 };
-use {answers::SWEEP_BATCH_SIZE, error::Result, fields::UrlFields, history::Retention};
-
-/// The statements that create the tables in MySQL.
-#[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]
-pub const MYSQL_SCHEMA: &str = include_str!("../../schema.sql");
+pub(crate) use history::{HistoryPage, HostMatch, Recent, Retention, RunContext, Span};
+pub(crate) use password_command::PasswordCommand;
+pub(crate) use passwords::Passwords;
+pub(crate) use public::PublicStore;
+pub(crate) use secret::Secret;
+use {answers::SWEEP_BATCH_SIZE, error::Result, fields::UrlFields};

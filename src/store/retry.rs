@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::lock::{Entry, Grant};
-use crate::store::{End, Released, Result, Store, StoreError};
+use crate::store::{Backend, End, Released, Result, StoreError};
 use crate::system::clock;
 
 /// Repeats a call until it is answered, within the time limit for a connection.
@@ -42,9 +42,9 @@ pub(crate) struct Written<T> {
 /// repeats the write until the replicas confirm it. The answer is the first one, because a
 /// repetition may find its own write.
 pub(crate) fn write_durably<T>(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     limit: Duration,
-    mut call: impl FnMut(&mut dyn Store, bool) -> Result<T>,
+    mut call: impl FnMut(&mut dyn Backend, bool) -> Result<T>,
 ) -> Result<Written<T>> {
     let give_up = clock::now() + limit;
     let answer = retry_until(limit, |doubtful| call(store, doubtful))?;
@@ -68,8 +68,8 @@ pub(crate) fn write_durably<T>(
 /// # Errors
 ///
 /// Returns the error of the last attempt.
-pub fn give_back(
-    store: &mut dyn Store,
+pub(crate) fn give_back(
+    store: &mut dyn Backend,
     grant: &Grant,
     end: End,
     entry: Option<&Entry>,
@@ -83,7 +83,7 @@ pub fn give_back(
 
 /// Makes one attempt of [`give_back`].
 pub(crate) fn attempt_release(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     grant: &Grant,
     end: End,
     entry: Option<&Entry>,
@@ -99,7 +99,7 @@ pub(crate) fn attempt_release(
 /// # Errors
 ///
 /// Returns the error of the last attempt.
-pub fn release(store: &mut dyn Store, grant: &Grant, limit: Duration) -> Result<Released> {
+pub(crate) fn release(store: &mut dyn Backend, grant: &Grant, limit: Duration) -> Result<Released> {
     let rows = retry_until(limit, |_| store.holders(Some(&grant.key)))?;
     let Some(row) = rows.iter().find(|row| row.grant.owner == grant.owner) else {
         return Ok(Released::NotHeld);

@@ -28,8 +28,7 @@ impl UrlError {
     }
 
     /// Returns whether the text names the source of the wrong value. If not, the source is the URL.
-    #[must_use]
-    pub fn is_located(&self) -> bool {
+    pub(crate) fn is_located(&self) -> bool {
         self.is_located
     }
 }

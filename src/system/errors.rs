@@ -6,7 +6,7 @@ use nix::errno::Errno;
 
 /// Describes an error, with a remedy if the error code implies one.
 #[must_use]
-pub fn describe(error: &io::Error) -> String {
+pub(crate) fn describe(error: &io::Error) -> String {
     let Some(number) = error.raw_os_error().map(Errno::from_raw) else {
         return error.to_string();
     };

@@ -5,9 +5,9 @@
 
 pub(crate) mod account;
 pub(crate) mod attributes;
-pub mod clock;
+pub(crate) mod clock;
 mod disposition;
-pub mod errors;
+pub(crate) mod errors;
 pub(crate) mod files;
 pub(crate) mod fork;
 pub(crate) mod group;
@@ -16,17 +16,17 @@ pub(crate) mod kernel;
 pub(crate) mod keyboard;
 pub(crate) mod moment;
 pub(crate) mod notice;
-pub mod origin;
-pub mod processes;
-pub mod shell;
-pub mod signals;
+pub(crate) mod origin;
+pub(crate) mod processes;
+pub(crate) mod shell;
+pub(crate) mod signals;
 #[cfg(test)]
 pub(crate) mod simulated;
 #[cfg(test)]
 #[path = "../../tests/integration/support/skip.rs"]
 #[expect(clippy::disallowed_methods, reason = "a setting of the test")]
 pub(crate) mod skip;
-pub mod terminal;
+pub(crate) mod terminal;
 pub(crate) mod turnstile;
 pub(crate) mod wake_socket;
 pub(crate) mod watched;

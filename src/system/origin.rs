@@ -43,19 +43,19 @@ extern "C" fn record() {
 
 /// Returns whether a standard descriptor (0, 1 or 2) was closed at the start.
 #[must_use]
-pub fn was_closed(descriptor: u8) -> bool {
+pub(crate) fn was_closed(descriptor: u8) -> bool {
     CLOSED_STREAMS.load(Ordering::Relaxed) & (1 << descriptor) != 0
 }
 
 /// Returns whether SIGPIPE was ignored at the start.
 #[must_use]
-pub fn pipe_was_ignored() -> bool {
+pub(crate) fn pipe_was_ignored() -> bool {
     PIPE_IGNORED.load(Ordering::Relaxed)
 }
 
 /// Returns whether SIGXFSZ was ignored at the start.
 #[must_use]
-pub fn file_size_was_ignored() -> bool {
+pub(crate) fn file_size_was_ignored() -> bool {
     FILE_SIZE_IGNORED.load(Ordering::Relaxed)
 }
 

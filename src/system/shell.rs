@@ -10,7 +10,7 @@ type IndexedChars<'a> = Peekable<CharIndices<'a>>;
 
 /// Quotes a word for a shell, if necessary.
 #[must_use]
-pub fn quote(word: &str) -> String {
+pub(crate) fn quote(word: &str) -> String {
     let is_plain = word
         .chars()
         .all(|c| c.is_alphanumeric() || "_-./:=@%+,".contains(c));

@@ -93,7 +93,7 @@ impl Sig {
 
 /// Returns a signal's name, such as `SIGTERM`, or its number.
 #[must_use]
-pub fn name(number: i32) -> String {
+pub(crate) fn name(number: i32) -> String {
     match signal_hook::low_level::signal_name(number) {
         Some(name) => name.to_owned(),
         None => format!("signal {number}"),
@@ -103,7 +103,7 @@ pub fn name(number: i32) -> String {
 /// Returns whether a stop by this signal means that the process needs the terminal's
 /// foreground.
 #[must_use]
-pub fn lacks_terminal(number: i32) -> bool {
+pub(crate) fn lacks_terminal(number: i32) -> bool {
     matches!(number, libc::SIGTTIN | libc::SIGTTOU)
 }
 
@@ -119,7 +119,7 @@ fn install_once() -> io::Result<()> {
 
 /// Collects the signals to this process until the caller reads them.
 #[derive(Debug)]
-pub struct Relay {
+pub(crate) struct Relay {
     /// Never dropped: a process keeps its one relay until it exits. Unregistering the handlers
     /// would not restore the default actions.
     delivery: ManuallyDrop<SignalDelivery<UnixStream, SignalOnly>>,
@@ -133,7 +133,7 @@ impl Relay {
     /// # Errors
     ///
     /// Returns an error if handlers are already installed or the system refuses one.
-    pub fn install() -> io::Result<Self> {
+    pub(crate) fn install() -> io::Result<Self> {
         install_once()?;
 
         // If a terminal has `tostop` set, SIGTTOU stops a background process that
@@ -164,7 +164,7 @@ impl Relay {
     }
 
     /// Returns the signals since the last call, each once.
-    pub fn pending(&mut self) -> Vec<Sig> {
+    pub(crate) fn pending(&mut self) -> Vec<Sig> {
         self.delivery
             .pending()
             .filter_map(Sig::from_number)
@@ -221,7 +221,7 @@ pub(crate) fn ignore_file_size_signal() {
 /// Blocks all signals in this thread and in those that it starts. The signal handlers
 /// of a program that uses the library then run on its own threads, and interrupt no
 /// call here.
-pub fn leave_to_other_threads() {
+pub(crate) fn leave_to_other_threads() {
     // This cannot fail with valid arguments (pthread_sigmask(3)).
     SigSet::all().thread_block().ok();
 }
@@ -231,7 +231,7 @@ pub fn leave_to_other_threads() {
 /// # Errors
 ///
 /// Returns the error of sigaction(2).
-pub fn heed_children() -> io::Result<()> {
+pub(crate) fn heed_children() -> io::Result<()> {
     set_ignored(libc::SIGCHLD, false).map(drop)
 }
 
@@ -243,7 +243,7 @@ pub(crate) fn enable_alarm_signal() -> io::Result<()> {
 
 /// Terminates this process with the given signal, without a core file, so that its parent sees
 /// how the job died. Returns only if that is impossible, as for the first process of a container.
-pub fn die_of(number: i32) {
+pub(crate) fn die_of(number: i32) {
     // The kernel writes no core of a process that is not dumpable, not even
     // through a pipe in core_pattern, which ignores the limit (core(5)).
     nix::sys::prctl::set_dumpable(false).ok();
@@ -255,23 +255,23 @@ pub fn die_of(number: i32) {
 
 /// Stops this process with a job control signal until it is continued. Returns immediately in an
 /// orphaned process group, where the kernel discards these signals.
-pub fn stop_self(number: i32) {
+pub(crate) fn stop_self(number: i32) {
     send_with_default_action(number, unblock_and_raise);
 }
 
 /// Stops this process and the others in its process group, as the terminal would have
 /// done without dblock between it and the job.
-pub fn stop_group(number: i32) {
+pub(crate) fn stop_group(number: i32) {
     send_with_default_action(number, send_to_group);
 }
 
 /// Continues the rest of this process's group, without invoking its own SIGCONT handler.
-pub fn continue_group() {
+pub(crate) fn continue_group() {
     send_with_default_action(libc::SIGCONT, send_to_group);
 }
 
 /// Sends a signal to the process group of this process, including itself.
-pub fn send_to_group(number: i32) {
+pub(crate) fn send_to_group(number: i32) {
     send(Pid::from_raw(0), number).ok();
 }
 
@@ -306,7 +306,7 @@ fn unblock_and_raise(number: i32) {
 /// Catches Ctrl-C for a command that only displays something, so that it can restore the
 /// terminal. SIGTERM keeps its default action.
 #[derive(Debug)]
-pub struct Interrupt {
+pub(crate) struct Interrupt {
     /// `None` if the caller has Ctrl-C ignored, as a script has for a command in the background.
     receiver: Option<std::sync::mpsc::Receiver<()>>,
 }
@@ -317,7 +317,7 @@ impl Interrupt {
     /// # Errors
     ///
     /// Returns an error if handlers are already installed.
-    pub fn install() -> io::Result<Self> {
+    pub(crate) fn install() -> io::Result<Self> {
         install_once()?;
         if is_ignored(libc::SIGINT) {
             return Ok(Self { receiver: None });
@@ -333,7 +333,7 @@ impl Interrupt {
     }
 
     /// Waits up to `pause`, and returns whether Ctrl-C was pressed.
-    pub fn wait(&self, pause: std::time::Duration) -> bool {
+    pub(crate) fn wait(&self, pause: std::time::Duration) -> bool {
         let Some(receiver) = &self.receiver else {
             super::clock::pause(pause);
             return false;

@@ -22,14 +22,14 @@ use crate::system::processes::Entry;
 
 /// The controlling terminal.
 #[derive(Debug)]
-pub struct Terminal {
+pub(crate) struct Terminal {
     tty: File,
 }
 
 impl Terminal {
     /// Returns the controlling terminal, if there is one.
     #[must_use]
-    pub fn open() -> Option<Self> {
+    pub(crate) fn open() -> Option<Self> {
         let tty = OpenOptions::new()
             .read(true)
             .write(true)
@@ -41,13 +41,13 @@ impl Terminal {
 
     /// Returns whether a process group is in the foreground.
     #[must_use]
-    pub fn is_in_foreground(&self, group: Pid) -> bool {
+    pub(crate) fn is_in_foreground(&self, group: Pid) -> bool {
         tcgetpgrp(&self.tty) == Ok(group)
     }
 
     /// Puts a group in the foreground if this process's own group is there. Returns
     /// whether it was.
-    pub fn hand_over(&self, group: Pid) -> bool {
+    pub(crate) fn hand_over(&self, group: Pid) -> bool {
         // This fails only if the terminal is gone, and then it does not matter.
         self.is_in_foreground(getpgrp()) && tcsetpgrp(&self.tty, group).is_ok()
     }
@@ -56,7 +56,7 @@ impl Terminal {
     /// exists, such as one that the job has created. If a shell has put dblock in the
     /// background, the shell keeps the foreground. This works from the background,
     /// because SIGTTOU is ignored.
-    pub fn take_back(&self, job: Option<Pid>) {
+    pub(crate) fn take_back(&self, job: Option<Pid>) {
         let Ok(group) = tcgetpgrp(&self.tty) else {
             return;
         };
@@ -69,7 +69,7 @@ impl Terminal {
 /// Returns whether this process is in a pipeline, where another member may read the
 /// terminal: a pager after it, or a menu before it.
 #[must_use]
-pub fn in_pipeline() -> bool {
+pub(crate) fn in_pipeline() -> bool {
     is_pipe(io::stdin().as_fd()) || is_pipe(io::stdout().as_fd())
 }
 
@@ -112,7 +112,7 @@ pub(crate) fn stdin_has_text() -> bool {
 /// This checks only the parents, and not the other members of the group, which matter
 /// if the parents have ended.
 #[must_use]
-pub fn is_orphaned() -> bool {
+pub(crate) fn is_orphaned() -> bool {
     let group = getpgrp();
     let session = getsid(None);
 

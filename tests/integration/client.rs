@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use std::{fs, panic, thread};
 
 use dblock::client::{Attempt, CancelHandle, Client, Ended, Error, Lease, Lock, Loss, Standing};
-use dblock::lock::{Holder, Token};
-use dblock::store::{Endpoint, Released, Renewed, StoreError};
+use dblock::internal::lock::{Holder, Token};
+use dblock::internal::store::{Endpoint, Released, Renewed, StoreError};
 
 use crate::support::faulty::{Fault, Faulty};
 use crate::support::proxy::Proxy;
@@ -298,7 +298,7 @@ fn slots_are_shared(store: &TestStore) {
     let by_value = |value: &str| two.clone().slot_by(value).acquire();
     let value = ["a", "b", "c", "d"]
         .into_iter()
-        .find(|value| dblock::lock::slot_of(value, 2) == freed)
+        .find(|value| dblock::internal::lock::slot_of(value, 2) == freed)
         .expect("not all are the same");
     let third = held(by_value(value));
     assert_eq!(third.slot(), freed);
@@ -535,7 +535,9 @@ fn a_client_may_be_shared_and_a_lease_moved_and_watched() {
 /// Returns a lock with a TTL of 2 s whose first client suffers these faults.
 fn faulty(store: &TestStore<'_>, faults: Vec<Fault>) -> Lock {
     let endpoint: Box<dyn Endpoint> = Box::new(Faulty::new(&store.url(), faults));
-    let lock = Client::from(endpoint).lock("k").expect("a key");
+    let lock = dblock::internal::client::from_endpoint(endpoint)
+        .lock("k")
+        .expect("a key");
     lock.ttl(2 * SECOND)
 }
 

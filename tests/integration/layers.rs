@@ -29,7 +29,7 @@ const LAYERS: &[&str] = &[
     "views",
     "client",
     "commands",
-    "compat",
+    "internal",
     "simulation",
 ];
 
@@ -172,15 +172,6 @@ fn layers_import_only_from_those_below_them() {
     assert!(imports.len() > 500, "only {} imports", imports.len());
     for (from, to) in imports {
         assert!(floor(&to) <= floor(&from), "{from} imports from {to}");
-    }
-}
-
-#[test]
-fn nothing_imports_the_frozen_shapes() {
-    for (from, to) in Modules::of_dblock().imports() {
-        if layer(&to) == "compat" {
-            assert_eq!(layer(&from), "compat", "{from} imports from {to}");
-        }
     }
 }
 

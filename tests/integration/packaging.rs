@@ -85,7 +85,7 @@ fn the_example_of_a_service_is_a_valid_command() {
         0 => part.split_whitespace().collect(),
         _ => vec![part],
     });
-    let parsed = dblock::cli::command().try_get_matches_from(words);
+    let parsed = dblock::internal::cli::command().try_get_matches_from(words);
     assert!(parsed.is_ok(), "{parsed:?}");
 }
 

@@ -9,7 +9,7 @@ use crate::lease::Timeline;
 use crate::lease::hold::{HeldLease, LeasePlan, ReleaseReason};
 use crate::lease::renewer::Renewer;
 use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
-use crate::store::{Acquired, End, Limits, Store, retry};
+use crate::store::{Acquired, Backend, End, Limits, retry};
 use crate::system::clock::{self, Tick};
 
 /// How long a host that dies during a delivery holds up the others.
@@ -21,7 +21,7 @@ const TTL: Duration = Duration::from_secs(12);
 /// The lease is renewed only through [`Self::renew_if_due`], so it expires if the host hangs. This also
 /// avoids a renewal thread, which a host in trouble may be unable to start.
 pub(super) struct LedgerLock {
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     lease: HeldLease,
     renewer: Renewer,
 }

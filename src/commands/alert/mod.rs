@@ -28,7 +28,7 @@ use crate::health::Overview;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Key, Now, State};
 use crate::output;
-use crate::store::{self, StoreError};
+use crate::store::{Amendment, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::moment::{HostTime, StoreTime};
 use crate::views::alert::Message;
@@ -196,7 +196,7 @@ impl Host {
             let current = self.read_ledger()?;
             let mut schedules = Vec::new();
             for key in changes.keys_to_read_again() {
-                schedules.extend(self.session.ask(|store| store.logbooks(Some(key)))?);
+                schedules.extend(self.session.ask(|store| store.schedules(Some(key)))?);
             }
             let is_overtaken = round.has_other_host_notified(changes, &current, &schedules);
             self.was_overtaken |= is_overtaken;
@@ -306,7 +306,7 @@ impl Host {
 
     fn read_ledger(&mut self) -> Result<StoredLedger, Error> {
         let answers = self.session.ask(|store| {
-            store::amend(store, &self.recipient.key, |rows, now| {
+            store.amend(&self.recipient.key, |rows, now| {
                 (rows.clone(), now.store_time())
             })
         })?;
@@ -366,7 +366,7 @@ impl Effects for Host {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<(), Error> {
         renew_lock_if_due(&mut self.lock);
-        self.session.ask(|store| store.amend(key, rule))
+        self.session.ask(|store| store.amend(key, rule).map(drop))
     }
 
     fn amend_slots(
@@ -376,8 +376,11 @@ impl Effects for Host {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<(), Error> {
         renew_lock_if_due(&mut self.lock);
-        self.session
-            .ask(|store| store.amend_slots(key, slots, rule))
+        self.session.ask(|store| {
+            store
+                .amend_for(Amendment::OfSlots(slots), key, rule)
+                .map(drop)
+        })
     }
 
     fn save_memory(&mut self, memory: &HostMemory) -> bool {

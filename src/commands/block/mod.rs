@@ -76,7 +76,7 @@ fn running_job_key_for_short_name(session: &mut Session, name: &Key) -> Result<O
         return Ok(None);
     }
 
-    for logbook in session.ask(|store| store.logbooks(None))? {
+    for logbook in session.ask(|store| store.schedules(None))? {
         let key = logbook.job.key();
         if crontab::without_checksum(key.as_str()) == name.as_str()
             && session.rows(key)?.iter().any(|row| row.state.is_live())
@@ -278,7 +278,7 @@ fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
 /// taken effect. The job's next start brings its records up to date.
 fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session
-        .write_and_confirm(|store, _| store.amend(key, &schedule::note_block))
+        .write_and_confirm(|store, _| store.amend(key, schedule::note_block))
         .ok();
     operator_entries::record_command(session, key, by.clone(), what).ok();
 }

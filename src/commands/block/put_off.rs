@@ -19,7 +19,7 @@ pub(super) fn report_delayed_runs(
     let Some(duration) = duration else { return };
     let only_key = if let [key] = keys { Some(*key) } else { None };
     let schedules = session
-        .ask(|store| store.logbooks(only_key))
+        .ask(|store| store.schedules(only_key))
         .unwrap_or_default();
 
     let mut put_off = Vec::new();

@@ -22,7 +22,7 @@ pub(super) fn stored_jobs(
     session: &mut Session,
     declarer: &Declarer,
 ) -> Result<Vec<StoredJob>, Error> {
-    let schedules = session.ask(|store| store.logbooks(None))?;
+    let schedules = session.ask(|store| store.schedules(None))?;
     Ok(schedules
         .iter()
         .map(|schedule| stored_job(schedule, declarer))

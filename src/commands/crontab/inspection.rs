@@ -24,7 +24,7 @@ use crate::output::Console;
 use crate::records::Conversion;
 use crate::schedule::Declarer;
 use crate::store::phrases::{self, ShellAdvice};
-use crate::store::{self, Feature, Requirement, Store, retry};
+use crate::store::{self, Backend, Feature, Requirement, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
 use crate::system::guides::guide;
@@ -249,7 +249,8 @@ impl Stores<'_> {
             return Ok(());
         };
         let key = Conversion::key(self.declarer.crontab);
-        session.ask(|store| store.amend(&key, &|rows, now| answers.write(&key, rows, now)))
+        session.ask(|store| store.amend(&key, |rows, now| answers.write(&key, rows, now)))?;
+        Ok(())
     }
 
     fn account(&self, launch: &Launch<'_>) -> Result<Account, ConfigError> {
@@ -372,8 +373,7 @@ fn stored_conversions(
     declarer: &Declarer,
 ) -> Result<Vec<Conversion>, Error> {
     let key = Conversion::key(declarer.crontab);
-    let copies =
-        session.ask(|store| store::amend(store, &key, |rows, _| Conversion::read_all(rows)))?;
+    let copies = session.ask(|store| store.amend(&key, |rows, _| Conversion::read_all(rows)))?;
 
     let mut conversions = copies.concat();
     conversions.sort_by_key(|conversion| conversion.at);
@@ -383,7 +383,7 @@ fn stored_conversions(
 /// Returns whether a job could save its output. The tables of an earlier version lack the column,
 /// and an account may lack the privilege. The test write changes nothing, because no run has its
 /// owner id.
-fn can_store_output(store: &mut dyn Store, key: &Key) -> bool {
+fn can_store_output(store: &mut dyn Backend, key: &Key) -> bool {
     let of_no_run = Grant {
         key: key.clone(),
         slot: 0,

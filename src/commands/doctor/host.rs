@@ -10,7 +10,7 @@ use crate::commands::probe::call_in_background;
 use crate::commands::trial::{Trial, run_trial, unavailable_error};
 use crate::lock::Ttl;
 use crate::store::{
-    CLUSTER, Endpoint, Finding, Limits, REPLICA_CHECK, Severity, Store, StoreError, WRITABLE,
+    Backend, CLUSTER, Endpoint, Finding, Limits, REPLICA_CHECK, Severity, StoreError, WRITABLE,
     phrases,
 };
 use crate::system::clock;
@@ -32,7 +32,7 @@ pub(super) struct HostFindings {
     name: String,
     /// The connection for the trial, if the login has worked and the host accepts writes. A new one
     /// would count the login as a part of a call, which it is not for a job.
-    store: Option<Box<dyn Store>>,
+    store: Option<Box<dyn Backend>>,
     /// How long the first login took, with any `password-command`. A lock file has none.
     login: Option<Duration>,
     pub(super) findings: Vec<Finding>,
@@ -198,7 +198,7 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
 }
 
 fn examine_store(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     ttl: Ttl,
     host: &mut HostFindings,
 ) -> Result<(), StoreError> {
@@ -245,7 +245,7 @@ fn faster_of_two_logins(first: Duration, endpoint: &dyn Endpoint, limits: Limits
 
 /// Runs the trial. While it is slow, a second connection looks for a blocking session.
 fn run_trial_with_probe(
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     endpoint: &dyn Endpoint,
     limits: Limits,
     ttl: Ttl,

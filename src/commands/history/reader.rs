@@ -8,7 +8,8 @@ use anyhow::Error;
 use crate::commands::session::Session;
 use crate::lock::{Claimant, Entry, Query, Token};
 use crate::schedule::is_name_of;
-use crate::store::{HistoryPage, Span, Store, StoreError};
+use crate::store::HostMatch;
+use crate::store::{Backend, HistoryPage, Span, StoreError};
 use crate::system::moment::HostTime;
 
 /// The entries that a query has found.
@@ -67,7 +68,7 @@ pub(super) fn matches_host(who: &Claimant, query: &Query) -> bool {
 
 /// Reads a query's entries without paging. Use only for small results.
 pub(super) fn read_unpaged(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     query: &Query,
     scope: Scope,
 ) -> Result<Vec<Entry>, StoreError> {
@@ -88,14 +89,14 @@ fn read_page(
 ) -> Result<HistoryPage, Error> {
     let limit = query.limit as usize;
     let mut stored = scope.query_for_store(query);
-    let mut page = session.ask(|store| store.history_page_of_similar_hosts(&stored, span))?;
+    let mut page = session.ask(|store| store.history_page(&stored, span, HostMatch::FirstLabel))?;
     let was_full = page.entries.len() >= limit;
     scope.apply(query, &mut page.entries);
 
     if was_full && page.entries.len() < limit {
         // Filtered-out entries have used up part of the limit, so read again without one.
         stored.limit = u32::MAX;
-        page = session.ask(|store| store.history_page_of_similar_hosts(&stored, span))?;
+        page = session.ask(|store| store.history_page(&stored, span, HostMatch::FirstLabel))?;
         scope.apply(query, &mut page.entries);
         let excess = page.entries.len().saturating_sub(limit);
         page.entries.drain(..excess);

@@ -13,6 +13,7 @@ use anyhow::Error;
 use crate::commands::session::Session;
 use crate::health::PAST_TROUBLE_RETENTION;
 use crate::lock::{Ending, Ends, Entry, Key, Query};
+use crate::store::HostMatch;
 use crate::store::Span;
 
 /// Number of keys to read at a time.
@@ -154,8 +155,9 @@ impl RecentKeys {
 
     /// Returns whether another page may follow.
     fn read_page(&mut self, session: &mut Session) -> Result<bool, Error> {
-        let page =
-            session.ask_if_permitted(|store| store.history_page(&self.query, self.unread))?;
+        let page = session.ask_if_permitted(|store| {
+            store.history_page(&self.query, self.unread, HostMatch::Exact)
+        })?;
         for entry in page.entries {
             if entry.ending != Ending::Released {
                 self.keys.insert(entry.grant.key);

@@ -11,7 +11,8 @@ use crate::commands::session::{Session, last_grant_token, skip_counter_lookback}
 use crate::health::{Overview, Past, RUNS_JUDGED};
 use crate::lock::{self, Cause, Ends, Entry, Grant, Key, Query, Skips};
 use crate::schedule::LONG_RUN_REMEMBERED;
-use crate::store::{Recent, RunContext, Span, Store, StoreError};
+use crate::store::HostMatch;
+use crate::store::{Backend, Recent, RunContext, Span, StoreError};
 
 /// Number of keys whose history is in memory at a time.
 const KEYS_PER_BATCH: u32 = 500;
@@ -126,7 +127,7 @@ fn history_span_with_successes(overview: &Overview, key: &Key) -> Span {
 /// Extends each span by the key's next runs. A run that began before its key had a schedule does not
 /// record its success there. However long it takes, it is among the first to end, because it has the lock.
 fn extend_spans_by_next_runs(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     searches: &[(Key, Span)],
 ) -> Result<Vec<(Key, Span)>, StoreError> {
     let after = |span: &Span| Span {
@@ -154,7 +155,7 @@ fn extend_spans_by_next_runs(
 
 /// Returns a key's last success, without reading the failures of a scheduled job since then.
 pub(in crate::commands) fn last_success(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     key: &Key,
     overview: &Overview,
 ) -> Result<Option<Entry>, StoreError> {
@@ -256,7 +257,7 @@ fn read_older_runs_before_reporting_stuck(
     while let Some(span) = rest
         && overview.facts(key).stuck_run().is_some()
     {
-        let page = session.ask(|store| store.history_page(&query, span))?;
+        let page = session.ask(|store| store.history_page(&query, span, HostMatch::Exact))?;
         let past = overview.pasts.entry(key.clone()).or_default();
         past.longest = page
             .entries

@@ -15,7 +15,7 @@ use crate::job::supervisor::{RunPlan, Supervisor};
 use crate::lock::{Grant, Key};
 use crate::output::Console;
 use crate::records::{MIN_UPTIME, ServiceEnd, ServiceReport, Uptime, counts_as_up_while_running};
-use crate::store::{Endpoint, Limits, Store, StoreError};
+use crate::store::{Backend, Endpoint, Limits, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::{Ended, Scope};
 use crate::system::signals;
@@ -183,7 +183,7 @@ impl ServiceReporter {
 struct Writer {
     endpoint: Arc<dyn Endpoint>,
     limits: Limits,
-    store: Option<Box<dyn Store>>,
+    store: Option<Box<dyn Backend>>,
     report: ServiceReport,
     console: Console,
     stopped_after: Arc<OnceLock<Duration>>,
@@ -234,7 +234,7 @@ impl Writer {
             None => self.endpoint.open(self.limits),
         };
         let report = &self.report;
-        store.amend(&report.grant.key, &|rows, now| report.apply(rows, now))?;
+        store.amend(&report.grant.key, |rows, now| report.apply(rows, now))?;
 
         self.store = Some(store);
         self.report.is_first = false;

@@ -100,7 +100,7 @@ pub(super) fn start(
 /// Replaces this process with the command, and returns only on failure. None of dblock's state
 /// may be left in this process.
 #[expect(unsafe_code, reason = "the set-up has to follow that of std")]
-pub fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
+pub(crate) fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
     nix::sys::prctl::set_child_subreaper(false).ok();
     let mut command = build_command(&spec.command, &spec.remove, set);
     let inherited = spec.inherited;
@@ -127,26 +127,13 @@ pub(super) fn build_command(
 
 /// A hook: a shell command that runs outside the job, in its own process group.
 #[derive(Debug)]
-pub struct Helper(Child);
+pub(crate) struct Helper(Child);
 
 impl Helper {
-    /// Starts the hook, without input and with its output on standard error. Removes some variables
-    /// from its environment, and adds others.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the process cannot be started.
-    pub fn start(
-        script: &OsStr,
-        remove: &[&str],
-        set: &[(&'static str, String)],
-    ) -> io::Result<Self> {
-        Self::start_with_streams(Stdio::null(), None, script, remove, set)
-    }
-
-    /// Like `start`, but with the given input and an optional file for the output.
+    /// Starts the hook with this input. Its output goes to the file, or else to standard error.
+    /// Removes some variables from its environment, and adds others.
     #[expect(unsafe_code, reason = "the child sets itself up before exec")]
-    pub(crate) fn start_with_streams(
+    pub(crate) fn start(
         input: Stdio,
         output: Option<&fs::File>,
         script: &OsStr,
@@ -176,7 +163,7 @@ impl Helper {
     /// # Errors
     ///
     /// Returns the error of waitpid(2).
-    pub fn ended(&mut self) -> io::Result<Option<Ended>> {
+    pub(crate) fn ended(&mut self) -> io::Result<Option<Ended>> {
         let Some(status) = self.0.try_wait()? else {
             return Ok(None);
         };
@@ -193,7 +180,7 @@ impl Helper {
     /// # Errors
     ///
     /// Returns the error of waitpid(2).
-    pub fn kill(mut self) -> io::Result<()> {
+    pub(crate) fn kill(mut self) -> io::Result<()> {
         // The group id stays reserved until the process is reaped.
         let pid = i32::try_from(self.0.id()).map_err(io::Error::other)?;
         signals::send(Pid::from_raw(-pid), libc::SIGKILL).ok();

@@ -29,7 +29,7 @@ const START_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 /// The guard of a job. Dropping it kills the job, if there is one.
 #[derive(Debug)]
-pub struct Guard {
+pub(crate) struct Guard {
     /// dblock's child and the guard's parent.
     spare: Pid,
     /// Closed once the guard is gone.
@@ -75,7 +75,7 @@ impl Guard {
     /// # Errors
     ///
     /// Returns an error if the system has no free process or socket.
-    pub fn fork(spec: impl FnOnce(Inherited) -> JobSpec) -> io::Result<Self> {
+    pub(crate) fn fork(spec: impl FnOnce(Inherited) -> JobSpec) -> io::Result<Self> {
         let dblock = getpid();
         let strangers = processes::children(dblock);
         nix::sys::prctl::set_child_subreaper(true)?;
@@ -101,16 +101,8 @@ impl Guard {
         })
     }
 
-    /// Waits until the guard is ready.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the system had no process for it.
-    pub fn confirm(&mut self) -> io::Result<()> {
-        self.confirm_ready_within(START_TIMEOUT_MIN)
-    }
-
-    /// Like `confirm`, with a timeout based on the lease's `ttl`. A host that takes longer than the
+    /// Waits until the guard is ready, with a timeout based on the lease's `ttl`.
+    /// A host that takes longer than the
     /// TTL to start a process could not renew the lease either.
     pub(crate) fn confirm_ready_within(&mut self, ttl: Duration) -> io::Result<()> {
         let limit = ttl.clamp(START_TIMEOUT_MIN, START_TIMEOUT_MAX);
@@ -130,7 +122,11 @@ impl Guard {
     ///
     /// Returns an error if the guard has died. No other can be forked, because there are
     /// threads by now.
-    pub fn start(&mut self, set: Vec<(String, String)>, deadline: Tick) -> Result<(), StartFault> {
+    pub(crate) fn start(
+        &mut self,
+        set: Vec<(String, String)>,
+        deadline: Tick,
+    ) -> Result<(), StartFault> {
         self.start_with_scope(set, deadline, Scope::Group)
     }
 
@@ -158,12 +154,12 @@ impl Guard {
     }
 
     /// Sends the guard a later deadline.
-    pub fn extend(&mut self, deadline: Tick) {
+    pub(crate) fn extend(&mut self, deadline: Tick) {
         self.send_order(&Order::Deadline(deadline.since_boot()));
     }
 
     /// Forwards a signal to the job.
-    pub fn forward(&mut self, sig: Sig) {
+    pub(crate) fn forward(&mut self, sig: Sig) {
         self.is_stopping |= sig.asks_to_stop();
         self.send_order(&Order::Forward(sig.number()));
     }
@@ -175,7 +171,7 @@ impl Guard {
     }
 
     /// Terminates processes of the job.
-    pub fn terminate(&mut self, scope: Scope) {
+    pub(crate) fn terminate(&mut self, scope: Scope) {
         self.is_stopping = true;
         self.send_order(&Order::Terminate(scope));
     }
@@ -184,12 +180,12 @@ impl Guard {
     /// its session could continue, so that the kernel does not stop it when it uses
     /// the terminal. Call it if dblock's own group is orphaned, and before the job
     /// starts if that is known by then.
-    pub fn orphan_job(&mut self) {
+    pub(crate) fn orphan_job(&mut self) {
         self.send_order(&Order::Orphan);
     }
 
     /// Asks for [`Report::Survivors`].
-    pub fn name_survivors(&mut self) {
+    pub(crate) fn name_survivors(&mut self) {
         self.has_asked_for_survivors = true;
         self.send_order(&Order::ReportSurvivors);
     }
@@ -197,7 +193,7 @@ impl Guard {
     /// Kills processes of the job until none is left. If the guard does not answer
     /// within `timeout`, it is killed too, and dblock kills the job's processes
     /// itself.
-    pub fn kill(&mut self, scope: Scope, timeout: Duration) {
+    pub(crate) fn kill(&mut self, scope: Scope, timeout: Duration) {
         self.is_stopping = true;
         match self.duty {
             Duty::None => {}
@@ -217,28 +213,28 @@ impl Guard {
 
     /// Returns the job's first process.
     #[must_use]
-    pub fn leader(&self) -> Option<Pid> {
+    pub(crate) fn leader(&self) -> Option<Pid> {
         self.leader
     }
 
     /// Returns the descriptor that is readable when [`Guard::reports`] has something
     /// to return.
     #[must_use]
-    pub fn socket(&self) -> Option<BorrowedFd<'_>> {
+    pub(crate) fn socket(&self) -> Option<BorrowedFd<'_>> {
         self.channel.as_ref().map(AsFd::as_fd)
     }
 
     /// Returns whether to check for the job's end now and then, because nobody else
     /// does.
     #[must_use]
-    pub fn must_look(&self) -> bool {
+    pub(crate) fn must_look(&self) -> bool {
         self.duty == Duty::Own
     }
 
     /// Returns the guard's reports since the last call or, if it is dead, the state
     /// of the job's processes. Call it when the socket is readable, and after
     /// SIGCHLD.
-    pub fn reports(&mut self) -> Vec<Report> {
+    pub(crate) fn reports(&mut self) -> Vec<Report> {
         // A stopped spare is useless. The spare likewise continues a stopped guard.
         if let Ok(Some(Fate::Stopped(_))) = processes::ask(self.spare, Question::Stopped) {
             kill(self.spare, Signal::SIGCONT).ok();
@@ -280,7 +276,7 @@ impl Guard {
     }
 
     /// Lets the guard end, and leaves running what the job has left behind.
-    pub fn dismiss(mut self) {
+    pub(crate) fn dismiss(mut self) {
         self.duty = Duty::None;
     }
 

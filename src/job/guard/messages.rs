@@ -45,7 +45,7 @@ pub(super) enum GuardMessage {
 
 /// What the guard has seen or done.
 #[derive(Debug, Serialize, Deserialize, PartialEq, Eq)]
-pub enum Report {
+pub(crate) enum Report {
     /// The guard is ready.
     Ready,
     /// The job was started. Contains the pid of its first process.

@@ -27,5 +27,5 @@ mod sentry;
 mod spare;
 mod watch;
 
-pub use handle::Guard;
-pub use messages::Report;
+pub(crate) use handle::Guard;
+pub(crate) use messages::Report;

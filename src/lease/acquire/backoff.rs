@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::WaitLimit;
-use crate::store::queue::{POLL, POLL_OUTSIDE_QUEUE, poll_interval_for_place};
-use crate::store::{Place, Turn, Waited};
+use crate::store::Place;
+use crate::store::queue::{POLL, POLL_OUTSIDE_QUEUE};
 
 /// The initial and maximum polling interval for a busy key.
 const POLL_BOUNDS: (Duration, Duration) = (Duration::from_millis(200), POLL_OUTSIDE_QUEUE);
@@ -33,14 +33,8 @@ pub(super) fn queue_sleep_limit(place: Option<Place>, expiry: Option<Duration>) 
 }
 
 /// Returns the pause of a waiter that has found the key busy `polls` times.
-pub(super) fn busy_poll_interval(waited: Waited, polls: u32) -> Duration {
-    let times = polls.saturating_sub(1);
-    match waited.turn {
-        Turn::Look => Duration::ZERO,
-        Turn::First => exponential_delay(HEAD_POLL_BOUNDS, times),
-        Turn::NoQueue => exponential_delay(POLL_BOUNDS, times),
-        Turn::Far => poll_interval_for_place(waited.place.map_or(0, |place| place.ahead)),
-    }
+pub(super) fn busy_poll_interval(polls: u32) -> Duration {
+    exponential_delay(POLL_BOUNDS, polls.saturating_sub(1))
 }
 
 /// Returns the pause of a writer that has found shared holders `polls` times.

@@ -34,7 +34,7 @@ use crate::system::signals::Sig;
 
 pub(crate) use rng::AcquireRng;
 pub(crate) use wanted::{AcquireParams, Refusal};
-pub use wanted::{Granted, WaitLimit};
+pub(crate) use wanted::{Granted, WaitLimit};
 
 /// An input to the state machine.
 #[derive(Debug)]
@@ -67,7 +67,7 @@ const EXTRA_CALL_TIME: Duration = Duration::from_secs(1);
 
 /// The state of a lock acquisition.
 #[derive(Clone, Debug, Hash)]
-pub struct Acquisition {
+pub(crate) struct Acquisition {
     wanted: AcquireParams,
     started: Tick,
     /// Later than `started` if the caller had to wait for its turn.
@@ -175,7 +175,7 @@ impl Acquisition {
 
     /// Returns the key's holders as last seen.
     #[must_use]
-    pub fn holders(&self) -> &[Holder] {
+    pub(crate) fn holders(&self) -> &[Holder] {
         self.key.holders()
     }
 
@@ -206,13 +206,13 @@ impl Acquisition {
 
     /// Returns the place in the queue, if it is known.
     #[must_use]
-    pub fn place(&self) -> Option<Place> {
+    pub(crate) fn place(&self) -> Option<Place> {
         self.queue.place()
     }
 
     /// Returns when the unanswered attempt was sent, if there is one.
     #[must_use]
-    pub fn asking_since(&self) -> Option<Tick> {
+    pub(crate) fn asking_since(&self) -> Option<Tick> {
         match self.activity {
             Activity::Asking {
                 purpose: Purpose::Attempt(_),
@@ -224,7 +224,7 @@ impl Acquisition {
 
     /// Returns the next timer deadline.
     #[must_use]
-    pub fn wake_at(&self) -> Option<Tick> {
+    pub(crate) fn wake_at(&self) -> Option<Tick> {
         match &self.activity {
             Activity::Asking { give_up, .. } => *give_up,
             Activity::Pausing { until, .. } => Some(*until),
@@ -298,11 +298,9 @@ impl Acquisition {
                 self.queue.yield_again();
                 self.on_store_error(error, now)
             }
-            Reply::Waited(Ok(waited)) => self.on_wait_ended(waited, now),
             Reply::CheckedIn(Ok(schedule)) => self.on_checked_in(*schedule, now),
             Reply::MarkChecked(Ok(mark)) => self.on_mark_checked(mark, now),
             Reply::Looked(Err(error))
-            | Reply::Waited(Err(error))
             | Reply::CheckedIn(Err(error))
             | Reply::MarkChecked(Err(error))
             | Reply::Renewed(Err(error)) => self.on_store_error(error, now),

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::{Acquisition, Activity, NextCall, Step, backoff};
 use crate::lease::call::Call;
 use crate::lock::{Owner, Waiter};
+use crate::store::Place;
 use crate::store::queue::QueueStep;
-use crate::store::{Turn, Waited};
 use crate::system::clock::Tick;
 
 impl Acquisition {
@@ -55,13 +55,13 @@ impl Acquisition {
         })
     }
 
-    /// Goes on after a step in a queue that keeps the order.
+    /// Goes on after a step in the queue.
     pub(super) fn on_queue_step(&mut self, step: QueueStep, now: Tick) -> Step {
-        if self.aborted.is_some() {
-            return self.end_after_abort(now);
-        }
-
         let (rows, may_try) = match step {
+            QueueStep::Unordered { place, must_poll } => {
+                return self.on_unordered_wait(place, must_poll, now);
+            }
+            _ if self.aborted.is_some() => return self.end_after_abort(now),
             QueueStep::Pause(interval) => {
                 return self.pause_in_queue(interval, NextCall::Queue, now);
             }
@@ -89,10 +89,10 @@ impl Acquisition {
     }
 
     /// Goes on after a wait at a store that keeps no order.
-    pub(super) fn on_wait_ended(&mut self, waited: Waited, now: Tick) -> Step {
+    fn on_unordered_wait(&mut self, place: Option<Place>, must_poll: bool, now: Tick) -> Step {
         self.store_contact.reset_backoff();
         let was_only_for_place = self.queue.needs_place();
-        self.queue.note_place(waited.place);
+        self.queue.note_place(place);
 
         if self.aborted.is_some() {
             return self.end_after_abort(now);
@@ -101,14 +101,11 @@ impl Acquisition {
             return self.poll_shared_holders(now);
         }
 
-        let then = match waited.turn {
-            Turn::Look => return self.read_rows(now),
-            Turn::NoQueue if was_only_for_place => return self.read_rows(now),
-            Turn::First | Turn::NoQueue => NextCall::Look,
-            Turn::Far => NextCall::Queue,
-        };
-        let interval = backoff::busy_poll_interval(waited, self.queue.poll_count());
-        self.pause_in_queue(interval, then, now)
+        if !must_poll || was_only_for_place {
+            return self.read_rows(now);
+        }
+        let interval = backoff::busy_poll_interval(self.queue.poll_count());
+        self.pause_in_queue(interval, NextCall::Look, now)
     }
 
     fn pause_in_queue(&mut self, interval: Duration, then: NextCall, now: Tick) -> Step {

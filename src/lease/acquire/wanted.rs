@@ -11,7 +11,7 @@ use crate::system::signals::Sig;
 
 /// How long to wait for a key that is busy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum WaitLimit {
+pub(crate) enum WaitLimit {
     /// Do not wait.
     None,
     /// Wait up to this long, counted from when the caller was started.
@@ -84,7 +84,7 @@ impl AcquireParams {
 
 /// A lease that was just granted.
 #[derive(Clone, Debug, Hash)]
-pub struct Granted {
+pub(crate) struct Granted {
     /// The grant.
     pub grant: Grant,
     /// When the request was sent: the lease counts from here.

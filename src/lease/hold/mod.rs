@@ -294,7 +294,6 @@ impl HeldLease {
             | Reply::Looked(_)
             | Reply::CheckedIn(_)
             | Reply::MarkChecked(_)
-            | Reply::Waited(_)
             | Reply::Queued(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)

@@ -22,7 +22,7 @@ const TEXT_MAX: usize = 200;
 /// The time fields of one crontab line, or of several with `;` between them, in a time zone:
 /// `CRON_TZ=Europe/Berlin 0 2 * * 1-5; 0 6 * * 0,6`.
 #[derive(Clone, Debug)]
-pub struct Calendar {
+pub(crate) struct Calendar {
     fields: String,
     lines: Vec<Cron>,
     /// `None` means the local time zone.

@@ -16,7 +16,7 @@ const QUEUE_PLACES: u8 = 4;
 
 /// An invocation's call to the store, which asks whether to run the job.
 #[derive(Clone, Debug, Hash)]
-pub struct CheckIn {
+pub(crate) struct CheckIn {
     pub(crate) key: Key,
     pub(crate) start: ScheduledStart,
     /// The time since dblock was started.

@@ -43,7 +43,7 @@ pub(in crate::schedule) const MANUAL_RUN_COVERS: Duration = Duration::from_secs(
 /// A job's schedule.
 #[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
-pub enum Every {
+pub(crate) enum Every {
     /// Once per interval. Intervals are not aligned, so each invocation is its own due time, and a
     /// success covers the invocations of the next half interval.
     Interval(Duration),
@@ -88,7 +88,7 @@ pub(crate) fn is_a_day_after(started: HostTime, earlier: HostTime, period: Durat
 ///
 /// Three hosts with the same crontab entry make three invocations for each due time.
 #[derive(Clone, Debug, Hash)]
-pub struct ScheduledStart {
+pub(crate) struct ScheduledStart {
     pub(crate) every: Every,
     /// When dblock was started.
     pub(crate) started: HostTime,
@@ -110,12 +110,12 @@ pub struct ScheduledStart {
 
 impl ScheduledStart {
     /// Creates a non-interactive invocation with unlimited tries.
-    #[must_use]
-    pub fn new(every: Every, started: i64) -> Self {
+    #[cfg(test)]
+    pub(crate) fn new(every: Every, started: i64) -> Self {
         Self::starting_at(every, HostTime::from_unix_millis(started))
     }
 
-    /// Like [`Self::new`], for a [`HostTime`].
+    /// Creates a non-interactive invocation that began at `started`.
     pub(crate) fn starting_at(every: Every, started: HostTime) -> Self {
         let [previous, due_at, next] = previous_current_and_next_due(&every, started);
         Self {

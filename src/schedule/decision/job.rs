@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::calendar::Calendar;
 use super::due::{Every, ScheduledStart};
-use super::last_success::Schedule;
 use super::preference::is_name_of;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
@@ -53,15 +52,6 @@ impl ScheduledJob {
 
     pub(crate) fn key(&self) -> &Key {
         &self.key
-    }
-
-    pub(crate) fn schedule(&self) -> Schedule {
-        Schedule {
-            key: self.key.clone(),
-            every: self.interval(),
-            host: self.records.success_or_resolution_host().map(str::to_owned),
-            ago: self.time_since_done_or_created(),
-        }
     }
 
     /// Returns the host of the last success, and its end.

@@ -14,7 +14,7 @@ use crate::records::journal::DueRecord;
 /// The reason for skipping a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum SkipReason {
+pub(crate) enum SkipReason {
     /// A run for this due time has succeeded.
     Done {
         /// The host that ran it.

@@ -41,13 +41,13 @@ pub(crate) trait KvBackend: Debug + Send {
     /// Sleeps until the key may be free and this waiter is first, or for `limit`.
     fn sleep(&mut self, snapshot: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()>;
 
-    /// See [`Store::time`](crate::store::Store::time).
+    /// See [`Admin::time`](crate::store::contract::Admin::time).
     fn time(&mut self) -> Result<Option<i64>>;
 
-    /// See [`Store::examine`](crate::store::Store::examine).
+    /// See [`Admin::examine`](crate::store::contract::Admin::examine).
     fn examine(&mut self) -> Result<Vec<Finding>>;
 
-    /// See [`Store::cluster_id`](crate::store::Store::cluster_id).
+    /// See [`Admin::cluster_id`](crate::store::contract::Admin::cluster_id).
     fn cluster_id(&mut self) -> Result<Option<String>>;
 
     /// Identifies the server process that answered last.

@@ -6,22 +6,18 @@ use super::contract::{Freshness, KvBackend, Snapshot};
 use super::quorum::Quorum;
 use super::store::{KvStore, settling_holder};
 use crate::lock::{Holder, Key, Terms, Waiter};
-use crate::store::parts::{Locks, Waiters};
+use crate::store::contract::{Locks, Waiters};
 use crate::store::queue::{
-    LookPlan, Pace, Queue, QueueStore, QueueView, WaiterAhead, Wake, wait_in_queue,
+    self, LookPlan, Pace, Queue, QueueStep, QueueStore, QueueView, WaiterAhead, Wake,
 };
-use crate::store::{Place, Result, Waited};
+use crate::store::{Place, Result};
 
 /// The longest pause of a waiter whose server in a quorum has already seen a release.
 const POLL_FOR_MAJORITY: Duration = Duration::from_millis(250);
 
 impl<C: KvBackend> Waiters for KvStore<C> {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        Some(self)
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        wait_in_queue(self, waiter, limit)
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        queue::step(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
@@ -96,12 +92,8 @@ fn queue_view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
 }
 
 impl<C: KvBackend> Waiters for Quorum<C> {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        Some(self)
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        wait_in_queue(self, waiter, limit)
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        queue::step(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {

@@ -17,20 +17,17 @@ use std::time::Duration;
 use super::contract::{KvBackend, Snapshot};
 use super::state::RecordKind;
 use super::store::KvStore;
-use crate::lock::rules::Rows;
-use crate::lock::{
-    Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation, Ttl,
-};
+use crate::lock::{Claimant, Entry, Grant, Holder, Key, Kind, Owner, Request, Revocation, Ttl};
 use crate::records::Mark;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
+use crate::store::contract::{Admin, History, Link, Locks, Records};
+use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::finding::PERSISTENCE_CHECK;
-use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, History, Link, Locks, Records};
 use crate::store::queue::Queue;
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Released,
-    Renewed, Result, Revive, RunContext, StoreError, Swept,
+    Renewed, Result, Revive, StoreError, Swept,
 };
 use crate::system::clock::{self, Tick};
 
@@ -409,11 +406,7 @@ fn is_copy_of(row: &Holder, other: &Holder) -> bool {
     row.kind == Kind::Block || row.grant.owner == other.grant.owner
 }
 
-impl<C: KvBackend> Backend for Quorum<C> {
-    fn as_history(&mut self) -> Option<&mut dyn History> {
-        None
-    }
-}
+impl<C: KvBackend> History for Quorum<C> {}
 
 impl<C: KvBackend> Locks for Quorum<C> {
     /// All clients ask the same server first, so that they do not split the votes between them.
@@ -579,13 +572,13 @@ impl<C: KvBackend> Records for Quorum<C> {
         Ok(self.ask_majority(|server| server.marks(key))?.concat())
     }
 
-    fn amend<T: Send>(
+    fn apply_rule(
         &mut self,
         key: &Key,
-        amendment: Amendment,
-        rule: impl Fn(&mut Rows, Now) -> T + Sync,
-    ) -> Result<Vec<T>> {
-        let call = |server: &mut KvStore<C>| server.amend(key, amendment, &rule);
+        amendment: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>> {
+        let call = |server: &mut KvStore<C>| server.apply_rule(key, amendment, rule);
         let answers = match amendment {
             Amendment::Decision | Amendment::OfSlots(_) => self.ask_and_share_records(key, call)?,
             Amendment::EndOfRun => self.ask_majority(call)?,
@@ -593,22 +586,10 @@ impl<C: KvBackend> Records for Quorum<C> {
         Ok(answers.into_iter().flatten().collect())
     }
 
-    fn release_with_records(
-        &mut self,
-        _: &Entry,
-        _: End,
-        _: Option<&RunContext>,
-        _: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<bool> {
-        Ok(false)
-    }
-
     /// The servers do not replicate, and a majority has answered each change.
     fn await_replicas(&mut self) -> Result<()> {
         Ok(())
     }
-
-    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let answers = self.call_all(|_, server| server.retire_rows(key, |_| true));

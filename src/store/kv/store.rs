@@ -15,12 +15,12 @@ use crate::lock::{
 use crate::records::Mark;
 use crate::schedule;
 use crate::store::Declarations;
-use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, History, Link, Locks, Records};
+use crate::store::contract::{Admin, History, Link, Locks, Records};
+use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::queue::{Queue, WaiterAhead};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Released,
-    Renewed, Result, Revive, RunContext, SWEEP_BATCH_SIZE, StoreError, Swept,
+    Renewed, Result, Revive, SWEEP_BATCH_SIZE, StoreError, Swept,
 };
 use crate::system::clock::{self, Tick};
 
@@ -352,11 +352,7 @@ fn is_obsolete_or_expired(row: &Row, now: Now) -> bool {
     !is_state_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
 }
 
-impl<C: KvBackend> Backend for KvStore<C> {
-    fn as_history(&mut self) -> Option<&mut dyn History> {
-        None
-    }
-}
+impl<C: KvBackend> History for KvStore<C> {}
 
 impl<C: KvBackend> Locks for KvStore<C> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
@@ -541,28 +537,18 @@ impl<C: KvBackend> Records for KvStore<C> {
         Ok(marks)
     }
 
-    fn amend<T: Send>(
+    fn apply_rule(
         &mut self,
         key: &Key,
-        amendment: Amendment,
-        rule: impl Fn(&mut Rows, Now) -> T + Sync,
-    ) -> Result<Vec<T>> {
+        amendment: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>> {
         match amendment {
             Amendment::Decision => self.begin_operation().read_with_time(key, &[])?,
             Amendment::OfSlots(slots) => self.begin_operation().read_with_time(key, slots)?,
             Amendment::EndOfRun => self.begin_operation().read(key).map(drop)?,
         }
         Ok(vec![self.apply(key, rule)?])
-    }
-
-    fn release_with_records(
-        &mut self,
-        _: &Entry,
-        _: End,
-        _: Option<&RunContext>,
-        _: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<bool> {
-        Ok(false)
     }
 
     fn await_replicas(&mut self) -> Result<()> {
@@ -572,8 +558,6 @@ impl<C: KvBackend> Records for KvStore<C> {
         }
         Ok(())
     }
-
-    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         Ok(!self.retire_rows(key, |_| true)?.is_empty())

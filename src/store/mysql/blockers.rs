@@ -39,7 +39,7 @@ const MARIADB: LockViews = LockViews {
     tables_need: "the metadata_lock_info plugin (INSTALL SONAME 'metadata_lock_info')",
 };
 
-/// See [`Store::blockers`](crate::store::Store::blockers).
+/// See [`Admin::blockers`](crate::store::contract::Admin::blockers).
 pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, StoreError> {
     let views = match client.ask("SELECT VERSION()")?.cell::<String>(0) {
         Some(version) if !version.contains("MariaDB") => MYSQL,

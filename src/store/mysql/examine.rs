@@ -31,7 +31,7 @@ const FOREIGN_KEYS: &str = "information_schema.referential_constraints \
      WHERE constraint_schema=DATABASE() AND table_name='dblock_lock' \
      OR unique_constraint_schema=DATABASE() AND referenced_table_name='dblock_lock'";
 
-/// See [`Store::examine`](crate::store::Store::examine).
+/// See [`Admin::examine`](crate::store::contract::Admin::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let facts = collect_facts(client)?;
     let mut findings = doctor::findings_from_facts(&facts);

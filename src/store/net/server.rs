@@ -11,7 +11,8 @@ use super::url::UrlSyntax;
 use crate::lock::Grant;
 use crate::store::tls::Tls;
 use crate::store::{
-    Capabilities, Endpoint, Field, Fields, Limits, Passwords, ReplicaReads, Secret, Store, UrlError,
+    Backend, Capabilities, Endpoint, Field, Fields, Limits, Passwords, ReplicaReads, Secret,
+    UrlError,
 };
 use crate::system::clock::Tick;
 
@@ -134,7 +135,7 @@ pub(crate) struct ServerEndpoint {
     name: &'static str,
     server: Server,
     capabilities: Capabilities,
-    open: Arc<dyn Fn(Server, Limits) -> Box<dyn Store> + Send + Sync>,
+    open: Arc<dyn Fn(Server, Limits) -> Box<dyn Backend> + Send + Sync>,
     /// Whether the store uses all hosts at once instead of choosing one.
     pub(crate) is_quorum: bool,
     pub(crate) sql: Option<SqlAccess>,
@@ -154,7 +155,7 @@ impl ServerEndpoint {
         name: &'static str,
         server: Server,
         capabilities: Capabilities,
-        open: impl Fn(Server, Limits) -> Box<dyn Store> + Send + Sync + 'static,
+        open: impl Fn(Server, Limits) -> Box<dyn Backend> + Send + Sync + 'static,
     ) -> Box<Self> {
         Box::new(Self {
             name,
@@ -174,11 +175,11 @@ impl fmt::Debug for ServerEndpoint {
 }
 
 impl Endpoint for ServerEndpoint {
-    fn open(&self, limits: Limits) -> Box<dyn Store> {
+    fn open(&self, limits: Limits) -> Box<dyn Backend> {
         self.open_with(limits, ReplicaReads::Never)
     }
 
-    fn open_with(&self, limits: Limits, replica_reads: ReplicaReads) -> Box<dyn Store> {
+    fn open_with(&self, limits: Limits, replica_reads: ReplicaReads) -> Box<dyn Backend> {
         let server = Server {
             replica_reads,
             refusals: RefusedLogins::default(),

@@ -86,7 +86,7 @@ const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(p
     WHERE locktype='relation' \
     AND mode IN ('ShareLock','ShareRowExclusiveLock','ExclusiveLock','AccessExclusiveLock')";
 
-/// See [`Store::examine`](crate::store::Store::examine).
+/// See [`Admin::examine`](crate::store::contract::Admin::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let mut findings = doctor::findings_from_facts(&collect_facts(client)?);
     let query = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
@@ -114,7 +114,7 @@ pub(super) fn cluster_id(client: &mut ReconnectingClient) -> Result<Option<Strin
         .pop())
 }
 
-/// See [`Store::blockers`](crate::store::Store::blockers).
+/// See [`Admin::blockers`](crate::store::contract::Admin::blockers).
 pub(super) fn blockers(client: &mut ReconnectingClient) -> Result<Vec<String>> {
     let answer = client.ask(select_blockers_sql(&format!(
         "{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}"

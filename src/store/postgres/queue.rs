@@ -48,8 +48,6 @@ pub(super) struct PostgresQueue {
     pub(super) is_ordered: bool,
     /// Whether the last attempt failed to read the waiter table. The next attempt then skips it.
     pub(super) is_unreadable: bool,
-    /// Whether the next attempt yields to the waiters ahead, although it does not ask to.
-    pub(super) yields_once: bool,
     /// The waiter that may have a row in the table.
     pub(super) shown_as: Option<Owner>,
     /// When the server last had room for an idle connection. `None` if it had none when it was asked.
@@ -80,16 +78,14 @@ impl PostgresQueue {
         request: &Request,
     ) -> Option<String> {
         self.shared.terms = request.terms;
-        let yields_once = std::mem::take(&mut self.yields_once);
         let was_unreadable = std::mem::take(&mut self.is_unreadable);
-        if !(request.yields || yields_once) || was_unreadable || !self.is_ordered {
+        if !request.yields || was_unreadable || !self.is_ordered {
             return None;
         }
 
         let goes_first = match &self.shown_as {
             // The wait has failed. If the server has restarted, those ahead are about to reconnect.
-            Some(waiter) if request.yields => is_ahead_of_sql(waiter),
-            Some(waiter) => format!("{IS_PRESENT} AND {}", is_ahead_of_sql(waiter)),
+            Some(waiter) => is_ahead_of_sql(waiter),
             None => IS_PRESENT.to_owned(),
         };
         let waiters = from_waiters_clause(&request.key);

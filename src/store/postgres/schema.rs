@@ -401,7 +401,7 @@ pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
     WHERE attnum>0 AND attrelid=\
     (SELECT oid FROM pg_class WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
 
-/// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
+/// See [`Admin::pending_upgrade`](crate::store::contract::Admin::pending_upgrade).
 pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<Finding>> {
     let MissingParts { objects, columns } = find_missing(client)?;
     let additions: Vec<_> = columns.into_iter().chain(objects).collect();

@@ -12,15 +12,15 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
     Revocation, Token, Ttl, Waiter,
 };
-use crate::store::parts::{Admin, Link, Locks, Waiters};
-use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_in_queue};
+use crate::store::contract::{Admin, Link, Locks, Waiters};
+use crate::store::queue::{LookPlan, Queue, QueueStep, QueueStore, QueueView, step};
 use crate::store::sql::{
     self, Exchange, Handle, LastRecords, LockTable, OnSuccessRow, Packet, Result, SqlClient,
     SqlState, SqlStore, StatementResult, Tables, read_holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
-    Released, Renewed, Revive, SWEEP_BATCH_SIZE, StoreError, Swept, Waited,
+    Released, Renewed, Revive, SWEEP_BATCH_SIZE, StoreError, Swept,
 };
 use crate::system::clock::Tick;
 
@@ -445,16 +445,8 @@ impl Locks for PostgresStore {
 }
 
 impl Waiters for PostgresStore {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        Some(self)
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        let waited = wait_in_queue(self, waiter, limit);
-        // After a timeout, a program tries any free slot, even one that is being handed to the first
-        // waiter.
-        self.queue.yields_once = !self.queue.shared.has_seen_free_slot();
-        waited
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        step(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {

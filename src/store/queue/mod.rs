@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use self::rule::{Rivals, Verdict};
 use self::vacancy::Vacancy;
-use crate::lock::{Demand, Holder, Owner, State, Terms, Waiter};
-use crate::store::{Place, Result, Turn, Waited};
+use crate::lock::{Demand, Holder, Owner, Terms, Waiter};
+use crate::store::{Place, Result};
 use crate::system::clock::{self, Tick};
 
 pub(crate) use timers::{POLL, POLL_OUTSIDE_QUEUE, poll_interval_for_place};
@@ -62,7 +62,7 @@ impl LookPlan {
 
 /// The result of one step in the queue.
 #[derive(Clone, Debug, Hash)]
-pub(crate) enum QueueStep {
+pub enum QueueStep {
     /// The waiter has looked.
     Looked {
         /// The key's rows.
@@ -76,6 +76,24 @@ pub(crate) enum QueueStep {
     },
     /// The store cannot wake the waiter, which has to come back after this time.
     Pause(Duration),
+    /// The store keeps no order among its waiters, so the waiter looks at the key by itself.
+    Unordered {
+        /// `None` if the store has not looked it up.
+        place: Option<Place>,
+        /// Whether the store cannot wake the waiter, which then pauses before it looks.
+        must_poll: bool,
+    },
+}
+
+impl QueueStep {
+    /// Returns the waiter's place, if this step has found it out.
+    #[must_use]
+    pub fn place(&self) -> Option<Place> {
+        match self {
+            Self::Looked { place, .. } | Self::Unordered { place, .. } => *place,
+            Self::Pause(_) => None,
+        }
+    }
 }
 
 /// A client's state in the queue for its key.
@@ -296,49 +314,4 @@ pub(super) fn step(
     let queue = store.queue();
     let view = view.inspect_err(|_| queue.note_failure())?;
     Ok(queue.note_look(view, demand, plan, begun, clock::now()))
-}
-
-/// See [`Store::wait`](super::Store::wait), which programs call. dblock itself takes single steps.
-pub(super) fn wait_in_queue(
-    store: &mut dyn QueueStore,
-    waiter: &Waiter,
-    limit: Duration,
-) -> Result<Waited> {
-    let terms = store.queue().terms;
-    let mut end = clock::now() + limit;
-
-    loop {
-        let (rows, place, may_try) = match step(store, waiter, end - clock::now())? {
-            QueueStep::Looked {
-                rows,
-                place,
-                may_try,
-                ..
-            } => (rows, place, may_try),
-            QueueStep::Pause(duration) => {
-                // Nothing can cancel this pause, so it is short, and the last one of the call.
-                clock::pause(duration.min(POLL));
-                end = clock::now();
-                continue;
-            }
-        };
-
-        let is_served = rows
-            .iter()
-            .any(|row| row.state == State::Done && row.excludes(&terms));
-        let turn = if may_try || is_served {
-            Turn::Look
-        } else if store.queue().is_far_from_front() {
-            store.disconnect();
-            Turn::Far
-        } else if clock::now() < end {
-            continue;
-        } else if store.queue().has_seen_free_slot() {
-            // The caller must not take the free slot yet.
-            Turn::Far
-        } else {
-            Turn::Look
-        };
-        return Ok(Waited { turn, place });
-    }
 }

@@ -10,7 +10,7 @@ use crate::store::Field::{Database, Replicas, Settle, Socket, SslCa, SslCert, Ss
 use crate::store::endpoint::Driver;
 use crate::store::kv::{KvStore, Quorum};
 use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
-use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Limits, Store, UrlError};
+use crate::store::{Backend, Capabilities, Endpoint, Feature, Field, Fields, Limits, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
     capabilities: Capabilities {
@@ -87,7 +87,12 @@ fn number_or_zero(fields: &Fields, field: Field) -> Result<u32, UrlError> {
         .map_err(|_| fields.invalid_value(field, &"must be a whole number, 0 or greater"))
 }
 
-fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) -> Box<dyn Store> {
+fn open(
+    server: Server,
+    options: RedisOptions,
+    is_quorum: bool,
+    limits: Limits,
+) -> Box<dyn Backend> {
     if !is_quorum {
         return Box::new(KvStore::new(RedisBackend::new(server, options, limits)));
     }

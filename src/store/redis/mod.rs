@@ -9,7 +9,7 @@
 //!
 //! With `replicas=N`, each change of a lease waits for the replicas. Other changes do not, so that
 //! a start with nothing to run works without them. Whoever relies on such a change calls
-//! [`Store::await_replicas`](crate::store::Store::await_replicas).
+//! [`Records::await_replicas`](crate::store::contract::Records::await_replicas).
 //!
 //! | file | contents |
 //! |---|---|

@@ -5,23 +5,31 @@ use std::time::Duration;
 
 use super::Connection;
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Query, Skip, Skips, millis};
+use crate::store::contract::History;
 use crate::store::history::HostMatch;
-use crate::store::parts::History;
-use crate::store::{HistoryPage, Result, Retention, RunContext, Span};
+use crate::store::{HistoryPage, Result, RunContext, Span, StoreError};
+
+impl Connection {
+    fn has_history(&self) -> bool {
+        self.database.lock().expect("no panic").has_history
+    }
+}
 
 impl History for Connection {
     fn record(&mut self, entry: &Entry) -> Result<()> {
+        if !self.has_history() {
+            return Ok(());
+        }
         self.write_tables(|tables| {
             tables.record(entry);
             Ok(())
         })
     }
 
-    fn has_found_history_full(&mut self) -> bool {
-        false
-    }
-
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
+        if !self.has_history() {
+            return Err(StoreError::not_offered("run history"));
+        }
         let tables = &self.lock_if_reachable()?.tables;
         let age = |entry: &Entry| millis(tables.memory.now.day - entry.ended_at.unwrap_or(0));
         let newest_first = tables.history.entries.iter().rev();
@@ -50,6 +58,9 @@ impl History for Connection {
         ends: Ends,
         limit: u32,
     ) -> Result<Vec<Entry>> {
+        if !self.has_history() {
+            return Ok(Vec::new());
+        }
         let mut found = Vec::new();
         for (key, span) in searches {
             let entries = &self.lock_if_reachable()?.tables.history.entries;
@@ -67,21 +78,19 @@ impl History for Connection {
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
+        if !self.has_history() {
+            return Ok(Vec::new());
+        }
         let entries = &self.lock_if_reachable()?.tables.history.entries;
         let keys = BTreeSet::from_iter(entries.iter().map(|entry| &entry.grant.key));
         let rest = keys.into_iter().filter(|key| Some(*key) > after);
         Ok(rest.take(limit as usize).cloned().collect())
     }
 
-    fn keep_output(&mut self, _: &Grant, _: &str) -> Result<()> {
-        Ok(())
-    }
-
-    fn outputs(&mut self, _: &[Grant]) -> Result<HashMap<Grant, String>> {
-        Ok(HashMap::new())
-    }
-
     fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        if !self.has_history() {
+            return Ok(());
+        }
         self.write_tables(|tables| {
             tables
                 .history
@@ -92,18 +101,22 @@ impl History for Connection {
     }
 
     fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        if !self.has_history() {
+            return Ok(HashMap::new());
+        }
         let contexts = &self.lock_if_reachable()?.tables.history.contexts;
         let with_context = |grant: &Grant| Some((grant.clone(), contexts.get(grant)?.clone()));
         Ok(grants.iter().filter_map(with_context).collect())
     }
-
-    fn set_retention(&mut self, _: Retention) {}
 
     fn enable_trimming(&mut self) -> Result<()> {
         Ok(())
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<()> {
+        if !self.has_history() {
+            return Ok(());
+        }
         self.write_tables(|tables| {
             let (now, counters) = (tables.memory.now.day, &mut tables.history.skips);
             let hour = now - now % HOUR;
@@ -120,6 +133,9 @@ impl History for Connection {
     }
 
     fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        if !self.has_history() {
+            return Ok(Vec::new());
+        }
         let tables = &self.lock_if_reachable()?.tables;
         let is_recent = |counter: &&Skips| {
             since.is_none_or(|since| millis(tables.memory.now.day - counter.last_at) <= since)

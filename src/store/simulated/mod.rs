@@ -10,17 +10,15 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use self::history_tables::HistoryTables;
+use super::contract::{Admin, Amendment, Link, Locks, Records, Rule, RuleAnswer, Waiters};
 use super::memory::{Memory, MemoryStore};
-use super::parts::{Admin, Amendment, Backend, History, Link, Locks, Records, Waiters};
-use super::queue::QueueStore;
+use super::queue::QueueStep;
 use super::{
-    Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
-    Released, Renewed, Result, Revive, RunContext, Store, StoreError, Swept, Turn, Waited,
+    Acquired, Backend, End, Limits, Page, Released, Renewed, Result, Revive, StoreError, Swept,
 };
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, State, Ttl,
-    Waiter,
+    Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, State, Ttl, Waiter,
 };
 use crate::records::Mark;
 use crate::store::Declarations;
@@ -64,7 +62,7 @@ pub(crate) fn route_to(connection: Option<Connection>) {
 }
 
 /// Returns `None` outside a simulation.
-pub(crate) fn open(limits: Limits) -> Option<Box<dyn Store>> {
+pub(crate) fn open(limits: Limits) -> Option<Box<dyn Backend>> {
     let mut connection = CURRENT.with_borrow(Clone::clone)?;
     connection.writes_history = limits.history;
     Some(Box::new(connection))
@@ -153,13 +151,6 @@ impl Tables {
     }
 }
 
-impl Backend for Connection {
-    fn as_history(&mut self) -> Option<&mut dyn History> {
-        let has_history = self.database.lock().expect("no panic").has_history;
-        has_history.then_some(self)
-    }
-}
-
 impl Locks for Connection {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.write_tables(|tables| {
@@ -225,16 +216,12 @@ impl Locks for Connection {
 }
 
 impl Waiters for Connection {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        None
-    }
-
     /// Returns at once. The caller holds the answer back until the key changes or `limit` has passed.
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        let waited = self.read(|store| Waiters::wait(store, waiter, limit))?;
-        Ok(Waited {
-            turn: Turn::Look,
-            ..waited
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        let step = self.read(|store| Waiters::wait(store, waiter, limit))?;
+        Ok(QueueStep::Unordered {
+            place: step.place(),
+            must_poll: false,
         })
     }
 
@@ -261,12 +248,12 @@ impl Records for Connection {
         self.read(|store| Records::marks(store, key))
     }
 
-    fn amend<T: Send>(
+    fn apply_rule(
         &mut self,
         key: &Key,
-        _: Amendment,
-        rule: impl Fn(&mut Rows, Now) -> T + Sync,
-    ) -> Result<Vec<T>> {
+        _: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>> {
         let (before, now) = {
             let memory = &self.lock_if_reachable()?.tables.memory;
             (
@@ -283,21 +270,9 @@ impl Records for Connection {
         Ok(vec![answer])
     }
 
-    fn release_with_records(
-        &mut self,
-        _: &Entry,
-        _: End,
-        _: Option<&RunContext>,
-        _: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<bool> {
-        Ok(false)
-    }
-
     fn await_replicas(&mut self) -> Result<()> {
         Ok(())
     }
-
-    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.write(|store| Records::retire(store, key))
@@ -321,51 +296,13 @@ impl Admin for Connection {
         })
     }
 
-    fn init(&mut self) -> Result<Initialized> {
-        Ok(Initialized::Unchanged)
-    }
-
-    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
-        Ok(None)
-    }
-
-    fn examine(&mut self) -> Result<Vec<Finding>> {
-        Ok(Vec::new())
-    }
-
     fn time(&mut self) -> Result<Option<i64>> {
         Ok(Some(self.lock_if_reachable()?.tables.memory.now.day))
-    }
-
-    fn cluster_id(&mut self) -> Result<Option<String>> {
-        Ok(None)
-    }
-
-    fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {
-        Ok(None)
-    }
-
-    fn blockers(&mut self) -> Result<Vec<String>> {
-        Ok(Vec::new())
     }
 }
 
 impl Link for Connection {
-    fn prepare(&mut self) {}
-
-    fn rest(&mut self) {}
-
-    fn forget_refusals(&mut self) {}
-
-    fn take_connected(&mut self) -> Option<Connected> {
-        None
-    }
-
     fn needs_disconnect(&self) -> bool {
         false
-    }
-
-    fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        None
     }
 }

@@ -3,8 +3,8 @@
 use std::mem;
 
 use super::packet::{Exchange, Handle, StatementResult};
-use super::server::{KeyRows, read_holders, read_row, read_rows_as};
-use crate::lock::{Ending, Entry, Grant, Row};
+use super::server::{KeyRows, read_holders, read_row};
+use crate::lock::{Ending, Entry, Grant};
 use crate::store::Retention;
 
 #[derive(Debug, Default)]
@@ -32,8 +32,8 @@ impl SqlState {
         let rows_at_grant = rows.and_then(|rows| KeyRows::read(rows).ok().flatten());
         self.decision.mark_pending(rows_at_grant);
 
-        let may_have_schedule = match rows.map(|rows| read_rows_as(rows, Row::as_schedule)) {
-            Some(Ok(schedules)) => !schedules.is_empty(),
+        let may_have_schedule = match rows.map(|rows| rows.read(read_row)) {
+            Some(Ok(rows)) => rows.into_iter().any(|(row, _)| row.is_schedule()),
             Some(Err(_)) | None => true,
         };
         self.run.begin(may_have_schedule);

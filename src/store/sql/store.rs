@@ -17,9 +17,9 @@ use crate::records::Mark;
 use crate::schedule;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient};
+use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
+use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::history::HostMatch;
-use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Result, Retention, RunContext, Span};
 
 /// What goes into the transaction of a release, so that the end of a run takes one commit.
@@ -159,12 +159,6 @@ pub(in crate::store) trait SqlStore:
     }
 }
 
-impl<S: SqlStore> Backend for S {
-    fn as_history(&mut self) -> Option<&mut dyn History> {
-        Some(self)
-    }
-}
-
 impl<S: SqlStore> Records for S {
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
         let query = S::Client::select_locks_sql(&S::Client::SQL.matches_declarations_sql(key));
@@ -177,12 +171,12 @@ impl<S: SqlStore> Records for S {
         read_rows_as(&self.client().ask(query)?, Mark::read)
     }
 
-    fn amend<T: Send>(
+    fn apply_rule(
         &mut self,
         key: &Key,
-        amendment: Amendment,
-        rule: impl Fn(&mut Rows, Now) -> T + Sync,
-    ) -> Result<Vec<T>> {
+        amendment: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>> {
         let is_deciding = amendment == Amendment::Decision && self.state().decision.is_pending();
         let rows_at_grant = self.state().decision.take_rows();
         let slots = match amendment {

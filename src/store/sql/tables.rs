@@ -92,7 +92,7 @@ pub(crate) trait Tables {
         Ok(HistoryPage { entries, rest })
     }
 
-    /// See [`Store::last_entries`](crate::store::Store::last_entries).
+    /// See [`History::last_entries`](crate::store::contract::History::last_entries).
     fn latest_entries(
         &mut self,
         searches: &[(Key, Span)],

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::store::SqliteStore;
 use crate::store::endpoint::Driver;
 use crate::store::{
-    Capabilities, Endpoint, Feature, Field, Fields, Limits, Store, UrlError, UrlFields,
+    Backend, Capabilities, Endpoint, Feature, Field, Fields, Limits, UrlError, UrlFields,
 };
 
 pub(in crate::store) const DRIVER: Driver = Driver {
@@ -51,7 +51,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 }
 
 impl Endpoint for LockFile {
-    fn open(&self, limits: Limits) -> Box<dyn Store> {
+    fn open(&self, limits: Limits) -> Box<dyn Backend> {
         Box::new(SqliteStore::new(self.0.clone(), limits))
     }
 

@@ -195,7 +195,7 @@ pub(super) fn is_complete(connection: &Connection) -> rusqlite::Result<bool> {
     Ok(find_missing(connection, &TABLES)?.is_empty())
 }
 
-/// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade). Only a user who may not
+/// See [`Admin::pending_upgrade`](crate::store::contract::Admin::pending_upgrade). Only a user who may not
 /// write to the file finds columns missing.
 pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Option<Finding>> {
     let remedy = "run 'dblock init' as a user who can write to the file".to_owned();

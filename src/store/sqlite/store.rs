@@ -13,7 +13,6 @@ use super::log_watch::{LogWatch, WaitCanceller};
 use super::open::{OpenFile, SPARE_BYTES, open};
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
-use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row,
     Skip, Skips, Ttl, Waiter, rules,
@@ -21,15 +20,14 @@ use crate::lock::{
 use crate::records::{self, Mark};
 use crate::schedule;
 use crate::store::Declarations;
+use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
+use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::history::HostMatch;
-use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
-use crate::store::queue::QueueStore;
+use crate::store::queue::QueueStep;
 use crate::store::sql::{Result, Tables};
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, LockingSession,
-    Page, Place, Released, Renewed, Retention, Revive, RunContext, Span, Swept, Turn,
-    WAITER_FORGOTTEN, WRITABLE, Waited,
+    Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Released,
+    Renewed, Retention, Revive, RunContext, Span, Swept, WAITER_FORGOTTEN, WRITABLE,
 };
 use crate::system::clock::{self, Tick};
 
@@ -151,12 +149,6 @@ impl SqliteStore {
         })?;
         self.shown_at = Some(clock::now());
         Ok(Some(Place::in_queue(waiter, &all)))
-    }
-}
-
-impl Backend for SqliteStore {
-    fn as_history(&mut self) -> Option<&mut dyn History> {
-        Some(self)
     }
 }
 
@@ -292,11 +284,7 @@ impl Locks for SqliteStore {
 }
 
 impl Waiters for SqliteStore {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        None
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
         let place = self.update_waiter(waiter)?;
         if let Some(watch) = &self.watch {
             watch.wait(limit.min(WAITER_FORGOTTEN / 3));
@@ -305,12 +293,10 @@ impl Waiters for SqliteStore {
             self.watch = LogWatch::new(&file::sibling_path(&open.path, "-wal"), cancelled.clone());
         }
 
-        let turn = if self.watch.is_some() {
-            Turn::Look
-        } else {
-            Turn::NoQueue
-        };
-        Ok(Waited { turn, place })
+        Ok(QueueStep::Unordered {
+            place,
+            must_poll: self.watch.is_none(),
+        })
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
@@ -328,12 +314,12 @@ impl Records for SqliteStore {
         self.read(|tx| tx.rows(Some(key), Mark::read))
     }
 
-    fn amend<T: Send>(
+    fn apply_rule(
         &mut self,
         key: &Key,
-        amendment: Amendment,
-        rule: impl Fn(&mut Rows, Now) -> T + Sync,
-    ) -> Result<Vec<T>> {
+        amendment: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>> {
         match amendment {
             Amendment::Decision => self.transact(Immediate, |tx| Ok(vec![tx.apply(key, &rule)?])),
             Amendment::OfSlots(slots) => self.transact(Immediate, |tx| {
@@ -347,21 +333,9 @@ impl Records for SqliteStore {
         }
     }
 
-    fn release_with_records(
-        &mut self,
-        _: &Entry,
-        _: End,
-        _: Option<&RunContext>,
-        _: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<bool> {
-        Ok(false)
-    }
-
     fn await_replicas(&mut self) -> Result<()> {
         Ok(())
     }
-
-    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.write_if_exists(false, |tx| tx.change(key, records::retire))
@@ -518,22 +492,6 @@ impl Admin for SqliteStore {
             None => self.read(|tx| Ok(tx.growth_finding().into_iter().collect())),
         }
     }
-
-    fn time(&mut self) -> Result<Option<i64>> {
-        Ok(None)
-    }
-
-    fn cluster_id(&mut self) -> Result<Option<String>> {
-        Ok(None)
-    }
-
-    fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {
-        Ok(None)
-    }
-
-    fn blockers(&mut self) -> Result<Vec<String>> {
-        Ok(Vec::new())
-    }
 }
 
 impl Link for SqliteStore {
@@ -541,14 +499,6 @@ impl Link for SqliteStore {
         if self.open.is_none() && !self.is_absent() {
             self.open = Some(open(&self.path, self.limits.call).map(|(file, _)| file));
         }
-    }
-
-    fn rest(&mut self) {}
-
-    fn forget_refusals(&mut self) {}
-
-    fn take_connected(&mut self) -> Option<Connected> {
-        None
     }
 
     fn needs_disconnect(&self) -> bool {

@@ -26,11 +26,13 @@ pub(crate) use self::roster::Roster;
 pub(crate) use self::signalling::signal_all;
 pub use self::signalling::{Scope, await_end, signal};
 pub(super) use self::signalling::{open_pidfd, send_by_pidfd};
-pub use self::tree::{Entry, check_view, children, descendants, is_below, members};
 pub(crate) use self::tree::{
-    ProcFault, check_proc, in_other_namespaces, is_alive, is_reboot_job, remaining_members,
-    seems_to_span_namespaces, with_descendants,
+    Entry, ProcFault, check_proc, in_other_namespaces, is_alive, is_below, is_reboot_job, members,
+    remaining_members, seems_to_span_namespaces, with_descendants,
 };
+pub use self::tree::{children, descendants};
+pub use self::waiting::Ended;
 pub(super) use self::waiting::check_waitid_support;
-pub use self::waiting::{Ended, Fate, Question, ask, has_dead_child, has_living_child};
-pub(crate) use self::waiting::{dead_child, reap};
+pub(crate) use self::waiting::{
+    Fate, Question, ask, dead_child, has_dead_child, has_living_child, reap,
+};

@@ -138,20 +138,6 @@ pub(crate) fn check_proc() -> Result<(), ProcFault> {
     }
 }
 
-/// Checks whether the processes of a job can be found, for users of the library.
-///
-/// # Errors
-///
-/// Returns a description of the problem with `/proc`, and a remedy.
-pub fn check_view() -> Result<(), &'static str> {
-    check_proc().map_err(|fault| match fault {
-        ProcFault::OtherNamespace => {
-            "/proc belongs to another pid namespace; mount /proc for this namespace (mount -t proc proc /proc)"
-        }
-        ProcFault::NotMounted => "/proc is not mounted; run 'mount -t proc proc /proc'",
-    })
-}
-
 /// One search of `/proc`. Create a new listing for each search, because it may cache what it has
 /// read.
 ///
@@ -289,7 +275,7 @@ pub fn children(parent: Pid) -> Vec<Pid> {
 
 /// Returns whether this process is a descendant of another one.
 #[must_use]
-pub fn is_below(ancestor: Pid) -> bool {
+pub(crate) fn is_below(ancestor: Pid) -> bool {
     ancestry().any(|entry| entry.parent == ancestor)
 }
 
@@ -328,7 +314,7 @@ fn all_processes() -> impl Iterator<Item = Entry> {
 
 /// Returns the living members of a process group below this process.
 #[must_use]
-pub fn members(group: Pid) -> Vec<Entry> {
+pub(crate) fn members(group: Pid) -> Vec<Entry> {
     let mut entries = descendants(&[]);
     entries.retain(|entry| entry.group == group);
     entries
@@ -470,7 +456,7 @@ mod tests {
     fn this_process_has_an_entry() {
         let own = Entry::of(getpid()).expect("an entry");
         assert_eq!(own.parent, nix::unistd::getppid());
-        assert_eq!(check_view(), Ok(()));
+        assert!(check_proc().is_ok());
         assert!(children(own.parent).contains(&own.pid));
     }
 

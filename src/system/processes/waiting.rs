@@ -42,7 +42,7 @@ impl fmt::Display for Ended {
 /// The check is atomic with respect to forks and exits. In a subreaper, `false` means that no
 /// descendant is alive, because orphans are reparented to it immediately.
 #[must_use]
-pub fn has_living_child(group: Option<Pid>) -> bool {
+pub(crate) fn has_living_child(group: Option<Pid>) -> bool {
     let which = match group {
         Some(group) => (libc::P_PGID, group),
         None => ALL_CHILDREN,
@@ -52,7 +52,7 @@ pub fn has_living_child(group: Option<Pid>) -> bool {
 
 /// Returns whether this process has a dead child that waits to be reaped.
 #[must_use]
-pub fn has_dead_child() -> bool {
+pub(crate) fn has_dead_child() -> bool {
     dead_child().is_some()
 }
 
@@ -89,7 +89,7 @@ pub(in crate::system) fn check_waitid_support() -> Result<(), Errno> {
 
 /// A change in the state of a child.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub(crate) enum Fate {
     /// The signal with this number stopped it.
     Stopped(i32),
     /// It was continued.
@@ -100,7 +100,7 @@ pub enum Fate {
 
 /// The state change to check a child for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Question {
+pub(crate) enum Question {
     /// Was it stopped since the last call?
     Stopped,
     /// Was it continued since the last call?
@@ -117,7 +117,7 @@ pub enum Question {
 /// # Errors
 ///
 /// Returns the error of waitid(2).
-pub fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
+pub(crate) fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
     let options = match question {
         Question::Stopped => libc::WSTOPPED,
         Question::Continued => libc::WCONTINUED,

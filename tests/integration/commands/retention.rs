@@ -1,10 +1,11 @@
 //! A large history: what runs delete from it, and how it is read.
 
+use std::collections::HashMap;
 use std::fs;
 use std::time::Duration;
 
-use dblock::lock::{Cause, Ends, Key, Query, Skip, Token};
-use dblock::store::{self, End, Limits, Secret, Store};
+use dblock::internal::lock::{Cause, Ends, Key, Query, Skip, Token};
+use dblock::internal::store::{self, Backend, End, Limits, Recent, Retention, Secret, Span};
 
 use crate::support::PASSWORD;
 use crate::support::dblock::Dblock;
@@ -31,7 +32,7 @@ fn key(name: &str) -> Key {
     Key::new(name).expect("a key")
 }
 
-fn open(store: &TestStore<'_>) -> Box<dyn Store> {
+fn open(store: &TestStore<'_>) -> Box<dyn Backend> {
     let endpoint =
         store::endpoint(&store.url(), Some(Secret::new(PASSWORD.into()))).expect("a URL");
     endpoint.open(Limits::for_command(Duration::from_secs(60)))
@@ -86,7 +87,7 @@ fn releases_delete_old_entries_except_the_last_success(store: &TestStore) {
         jobs.map(|(key, status, days)| (key, status, days * DAY)),
     );
     let mut client = open(store);
-    client.set_retention(MONTH);
+    client.set_retention(Retention::Limited(MONTH));
     let mut entry = client
         .history(&Query::last(&key("k"), Ends::All))
         .expect("entries")
@@ -119,7 +120,7 @@ fn releases_delete_the_old_blocks_of_their_key(store: &TestStore) {
     store.run("k").job("true").run().code(0);
 
     let mut client = open(store);
-    client.set_retention(MONTH);
+    client.set_retention(Retention::Limited(MONTH));
     let last = client.history(&Query::last(&key("k"), Ends::All));
     let entry = last.expect("entries").remove(0);
     let is_trimmed = |_| {
@@ -149,7 +150,7 @@ fn skips_delete_old_counters(store: &TestStore) {
         ));
     }
     store.query("UPDATE dblock_skip SET token = 0");
-    client.set_retention(MONTH);
+    client.set_retention(Retention::Limited(MONTH));
     let earlier = "SELECT lock_key FROM dblock_skip WHERE token = 0 ORDER BY lock_key";
     let after = (0..CALLS).find_map(|_| {
         client.skip(&skip("k")).expect("an answer");
@@ -193,7 +194,7 @@ fn existing_store_is_trimmed_only_on_request(store: &TestStore) {
     assert!(suggests());
 
     let mut client = open(store);
-    client.set_retention_if_enabled(MONTH);
+    client.set_retention(Retention::IfEnabled(MONTH));
     let last = client.history(&Query::last(&key("k"), Ends::All));
     let entry = last.expect("entries").remove(0);
     let count = || {
@@ -328,12 +329,23 @@ fn a_long_history_is_listed_whole_and_in_order(store: &TestStore) {
     }
 }
 
+/// Returns the last entries and successes of each key, as `status` reads them.
+fn recent(client: &mut dyn Backend, keys: &[Key], per_key: u32) -> HashMap<Key, Recent> {
+    let found = Recent::read(
+        keys,
+        per_key,
+        |_| Some(Span::ALL),
+        |searches, ends| client.last_entries(searches, ends, per_key),
+    );
+    found.expect("an answer")
+}
+
 fn a_frequent_key_hides_no_other(store: &TestStore) {
     let rare = [("rare", 0, 90), ("rare", 1, 80), ("rare", 1, 70)];
     fill(store, rare.into_iter().chain([("often", 0, 0); 9]));
     let mut client = open(store);
     let keys = ["never", "often", "rare"].map(key);
-    let found = client.recent(&keys, 2).expect("an answer");
+    let found = recent(client.as_mut(), &keys, 2);
     let tokens = |name| -> [Vec<u64>; 2] {
         let past = &found[&key(name)];
         [&past.entries, &past.successes]
@@ -398,10 +410,7 @@ fn a_large_file_is_indexed_only_by_init() {
     let read = || {
         let mut client = open(&store);
         let keys = client.known_keys(None, 9).expect("keys");
-        let past = client
-            .recent(&keys, 1)
-            .expect("an answer")
-            .remove(&key("k"));
+        let past = recent(client.as_mut(), &keys, 1).remove(&key("k"));
         (
             keys,
             format!("{past:?}"),

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dblock::option_file::Found;
+use dblock::internal::option_file::Found;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

@@ -15,7 +15,7 @@ use clap_complete::Shell;
 pub(crate) use self::reference::anchor;
 use self::source::{pages, statuses_of};
 use crate::support::dblock::Dblock;
-use dblock::exit::TABLE;
+use dblock::internal::exit::TABLE;
 
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -133,7 +133,7 @@ fn completions() {
         (Shell::Fish, "dblock.fish"),
     ];
     for (shell, file) in files {
-        let text = dblock::cli::completions(shell);
+        let text = dblock::internal::cli::completions(shell);
         check(&root().join("completions").join(file), &text);
     }
 }

@@ -7,8 +7,8 @@ use std::fs;
 use clap::{Arg, Args as _, Command};
 
 use super::root;
-use dblock::cli::StoreArgs;
-use dblock::exit::TABLE;
+use dblock::internal::cli::StoreArgs;
+use dblock::internal::exit::TABLE;
 
 pub(super) struct Page {
     /// The name of the man page, such as `dblock-config-show`.
@@ -76,7 +76,7 @@ fn split_off_description(source: &str) -> (&str, &str) {
 
 /// Returns a page for dblock, and one for each command.
 pub(super) fn pages() -> Vec<Page> {
-    let mut whole = dblock::cli::command().disable_help_subcommand(true);
+    let mut whole = dblock::internal::cli::command().disable_help_subcommand(true);
     whole.build();
 
     let mut pages = vec![Page::new("dblock".to_owned(), &whole)];

@@ -288,7 +288,7 @@ fn slots_must_agree_and_buckets_nest(store: &TestStore) {
         ]);
     }
     // Each bucket is a separate lock.
-    let bucket = |value: &str| dblock::lock::slot_of(value, 2);
+    let bucket = |value: &str| dblock::internal::lock::slot_of(value, 2);
     let mut values = ["b", "c", "d", "e"].into_iter();
     let other = values.find(|value| bucket(value) != bucket("a"));
     let other = other.expect("a value of the other bucket");

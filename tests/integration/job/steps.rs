@@ -6,10 +6,10 @@
 use std::path::Path;
 use std::{env, fs};
 
-use dblock::clock;
-use dblock::job::child::{Change, Job, JobSpec};
-use dblock::signals::Inherited;
-use dblock::system::processes::{self, Ended, Scope};
+use dblock::internal::job::child::{Change, Job, JobSpec};
+use dblock::internal::system::clock;
+use dblock::internal::system::processes::{self, Ended, Scope};
+use dblock::internal::system::signals::Inherited;
 use nix::libc;
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dblock::store::{Endpoint, Limits};
+use dblock::internal::store::{Endpoint, Limits};
 
 use super::logins::{MARIADB_LOGINS, account, mariadb_without_tls};
 use crate::support::database::Database;
@@ -78,7 +78,7 @@ fn each_of_4000_logins_by_ed25519_works() {
     account(&server, &database, "curve", &MARIADB_LOGINS[1]);
     let (port, name) = (server.port(), database.name());
     let url = format!("mysql://curve:{PASSWORD}@127.0.0.1:{port}/{name}");
-    let endpoint = dblock::store::endpoint(&url, None).expect("a URL");
+    let endpoint = dblock::internal::store::endpoint(&url, None).expect("a URL");
     for _ in 0..4000 {
         look(&*endpoint);
     }

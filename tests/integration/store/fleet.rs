@@ -9,8 +9,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use dblock::lock::{Grant, Renewed, Revive, Ttl};
-use dblock::store::{Acquired, Endpoint, Limits, Store, endpoint};
+use dblock::internal::lock::{Grant, Ttl};
+use dblock::internal::store::{Acquired, Backend, Endpoint, Limits, endpoint};
+use dblock::internal::store::{Renewed, Revive};
 use mysql::{Conn, OptsBuilder};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
@@ -162,7 +163,7 @@ fn a_thousand_jobs_run_on_one_mysql() {
 
 /// One of the ten thousand leases.
 struct Lease {
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     name: String,
     /// The grant, and the time from which it counts.
     held: Option<(Grant, Instant)>,

@@ -3,9 +3,9 @@
 use std::thread;
 use std::time::Duration;
 
-use dblock::lock::Ttl;
-use dblock::store::{Acquired, Limits, Secret, Store, endpoint};
-use dblock::system::clock;
+use dblock::internal::lock::Ttl;
+use dblock::internal::store::{Acquired, Backend, Limits, Secret, endpoint};
+use dblock::internal::system::clock;
 use mysql::prelude::Queryable as _;
 use nix::sys::signal::Signal::{SIGSTOP, SIGTERM};
 
@@ -29,7 +29,7 @@ fn run_for(key: &str, database: &Database<'_>, ttl: &str) -> Dblock {
     dblock.args(["run", "--key", key, "--ttl", ttl])
 }
 
-fn open(database: &Database<'_>) -> Box<dyn Store> {
+fn open(database: &Database<'_>) -> Box<dyn Backend> {
     endpoint(&url(database), Some(Secret::new(PASSWORD.into())))
         .expect("the URL is right")
         .open(Limits::for_command(wait::LIMIT))
@@ -128,7 +128,7 @@ fn a_broken_row_lock_leaves_the_lease_and_is_taken_again() {
 fn the_row_of_a_silent_holder_is_free_with_its_lease() {
     let database = Database::new(Server::alone());
     let ttl = Ttl::new(Duration::from_secs(2)).expect("a TTL");
-    let take = |store: &mut dyn Store| store.acquire(&request("k", ttl)).expect("an answer");
+    let take = |store: &mut dyn Backend| store.acquire(&request("k", ttl)).expect("an answer");
     let (mut silent, mut other) = (open(&database), open(&database));
     let sent = clock::now();
     assert!(matches!(take(silent.as_mut()), Acquired::Granted(_)));

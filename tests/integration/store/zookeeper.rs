@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
 
-use dblock::lock::{Request, Ttl};
-use dblock::store::{Acquired, End, Limits, Released, Store};
+use dblock::internal::lock::{Request, Ttl};
+use dblock::internal::store::{Acquired, Backend, End, Limits, Released};
 
 use super::contract;
 use crate::support::certificates::Authority;
@@ -161,8 +161,8 @@ fn timing_a_session_that_is_shorter_than_the_lease_is_refused() {
     fits.run().code(0);
 }
 
-fn open(url: &str, call: Duration) -> Box<dyn Store> {
-    let endpoint = dblock::store::endpoint(url, None).expect("a URL");
+fn open(url: &str, call: Duration) -> Box<dyn Backend> {
+    let endpoint = dblock::internal::store::endpoint(url, None).expect("a URL");
     endpoint.open(Limits::for_command(call))
 }
 

@@ -6,10 +6,15 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
-use dblock::lock::{Entry, Grant, Holder, Key, Owner, Request, Revocation, Ttl};
-use dblock::store::{
-    Acquired, End, Endpoint, Limits, Released, Renewed, Revive, Store, StoreError,
+use dblock::internal::lock::{
+    Claimant, Entry, Grant, Holder, Key, Owner, Request, Revocation, Ttl, Waiter,
 };
+use dblock::internal::store::{
+    Acquired, Admin, Amendment, Backend, Declarations, End, Endpoint, History, Limits, Link, Locks,
+    Mark, Page, QueueStep, Records, Released, Renewed, Revive, Rule, RuleAnswer, StoreError,
+    Waiters,
+};
+use dblock::internal::system::clock::Tick;
 
 /// What happens to a call. When no fault is left, calls succeed.
 #[derive(Debug)]
@@ -36,14 +41,14 @@ pub(crate) struct Faulty {
 impl Faulty {
     pub(crate) fn new(url: &str, faults: Vec<Fault>) -> Self {
         Self {
-            sound: dblock::store::endpoint(url, None).expect("a URL"),
+            sound: dblock::internal::store::endpoint(url, None).expect("a URL"),
             faults: Mutex::new(faults.into()),
         }
     }
 }
 
 impl Endpoint for Faulty {
-    fn open(&self, limits: Limits) -> Box<dyn Store> {
+    fn open(&self, limits: Limits) -> Box<dyn Backend> {
         let mut faults = self.faults.lock().expect("nobody has failed");
         Box::new(Client {
             store: self.sound.open(limits),
@@ -54,14 +59,14 @@ impl Endpoint for Faulty {
 
 #[derive(Debug)]
 struct Client {
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     faults: VecDeque<Fault>,
 }
 
 impl Client {
     fn call<T>(
         &mut self,
-        call: impl FnOnce(&mut dyn Store) -> Result<T, StoreError>,
+        call: impl FnOnce(&mut dyn Backend) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let fault = self.faults.pop_front().unwrap_or(Fault::Pass);
         match fault {
@@ -82,7 +87,7 @@ impl Client {
     }
 }
 
-impl Store for Client {
+impl Locks for Client {
     fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
         self.call(|store| store.acquire(request))
     }
@@ -112,6 +117,70 @@ impl Store for Client {
         self.call(|store| store.holders(key))
     }
 
+    fn peek(&mut self, _: &Key, _: Tick) -> Option<Vec<Holder>> {
+        None
+    }
+
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page, StoreError> {
+        self.call(|store| store.page(after, limit))
+    }
+
+    fn block(
+        &mut self,
+        key: &Key,
+        duration: Option<Duration>,
+        claimant: &Claimant,
+    ) -> Result<(), StoreError> {
+        self.call(|store| store.block(key, duration, claimant))
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool, StoreError> {
+        self.call(|store| store.unblock(key))
+    }
+}
+
+impl Waiters for Client {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep, StoreError> {
+        self.call(|store| store.wait(waiter, limit))
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
+        self.call(|store| store.waiters(key))
+    }
+}
+
+impl Records for Client {
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations, StoreError> {
+        self.call(|store| store.declarations(key))
+    }
+
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>, StoreError> {
+        self.call(|store| store.marks(key))
+    }
+
+    fn apply_rule(
+        &mut self,
+        key: &Key,
+        amendment: Amendment<'_>,
+        rule: &Rule<'_>,
+    ) -> Result<Vec<RuleAnswer>, StoreError> {
+        self.call(|store| store.apply_rule(key, amendment, rule))
+    }
+
+    fn await_replicas(&mut self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {
+        self.call(|store| store.retire(key))
+    }
+}
+
+impl Admin for Client {}
+
+impl Link for Client {}
+
+impl History for Client {
     fn record(&mut self, entry: &Entry) -> Result<(), StoreError> {
         self.call(|store| store.record(entry))
     }

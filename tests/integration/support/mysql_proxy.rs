@@ -12,7 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use dblock::system::clock::{self, Tick};
+use dblock::internal::system::clock::{self, Tick};
 use nix::libc;
 use nix::sys::socket::{self, Backlog, sockopt};
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use dblock::lock::SCHEDULE_SLOT;
+use dblock::internal::lock::SCHEDULE_SLOT;
 use nix::time::{ClockId, clock_gettime};
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ErrorCode};

@@ -10,7 +10,7 @@ use crate::support::store::TestStore;
 
 #[test]
 fn options() {
-    let mut dblock = dblock::cli::command().disable_help_subcommand(true);
+    let mut dblock = dblock::internal::cli::command().disable_help_subcommand(true);
     dblock.build();
     assert_unchanged("options", &of_command("dblock", &dblock));
 }

@@ -1,6 +1,6 @@
 //! The numbers of the exit statuses. `exit_codes.rs` tests when each is used.
 
-use dblock::exit::TABLE;
+use dblock::internal::exit::TABLE;
 
 use super::snapshot::assert_unchanged;
 

@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dblock::system::processes::await_end;
+use dblock::internal::system::processes::await_end;
 use nix::libc;
 use nix::unistd::Pid;
 

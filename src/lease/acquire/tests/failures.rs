@@ -105,7 +105,7 @@ fn the_last_call_of_a_wait_has_time_for_a_login() {
     let step = machine.on_reply(at(0), busy(30 * SECOND), at(0));
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
     assert_eq!(machine.wake_at(), Some(at(16_000)), "after its sleep");
-    let step = machine.on_reply(at(0), waited(Turn::Look, 0), at(10_000));
+    let step = machine.on_reply(at(0), woken(0), at(10_000));
     assert!(matches!(step, Step::Ask(Call::Look(_))));
     assert_eq!(machine.wake_at(), Some(at(16_000)));
 
@@ -195,7 +195,7 @@ fn next_attempt_removes_a_grant_whose_release_failed() {
     let cut = Reply::Released(Err(StoreError::Unavailable("cut".into())));
     let step = machine.on_reply(at(1), cut, at(2));
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
-    machine.on_reply(at(2), waited(Turn::Look, 0), at(3));
+    machine.on_reply(at(2), woken(0), at(3));
     let next = request(machine.on_reply(at(3), Reply::Looked(Ok(Vec::new())), at(4)));
     assert_eq!(next.former, [first.owner]);
 }
@@ -204,7 +204,7 @@ fn next_attempt_removes_a_grant_whose_release_failed() {
 fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
     let (mut machine, first) = begin(WaitLimit::Forever);
     machine.on_reply(at(0), busy(SECOND), at(0));
-    machine.on_reply(at(0), waited(Turn::Look, 0), at(1000));
+    machine.on_reply(at(0), woken(0), at(1000));
     let own = Reply::Looked(Ok(vec![row(&first.owner, SECOND)]));
     let second = request(machine.on_reply(at(1000), own, at(1000)));
     assert_eq!(second.former, [first.owner]);

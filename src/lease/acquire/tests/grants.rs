@@ -144,7 +144,7 @@ fn a_success_that_counted_when_the_wait_began_still_counts() {
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     request(machine.on_reply(at(0), checked_in(first), at(0)));
     machine.on_reply(at(0), busy(30 * SECOND), at(0));
-    machine.on_reply(at(0), waited(Turn::Look, 0), at(20_000));
+    machine.on_reply(at(0), woken(0), at(20_000));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 11 * SECOND;
     let step = machine.on_reply(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));

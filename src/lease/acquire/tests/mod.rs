@@ -8,7 +8,7 @@ mod waiting;
 use super::*;
 use crate::lock::{Claimant, Key, Kind, State, Terms, Token, Ttl};
 use crate::schedule::ScheduledStart;
-use crate::store::{Turn, Waited};
+use crate::store::queue::QueueStep;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -96,15 +96,26 @@ fn granted(request: &Request) -> Reply {
 /// Answers a wait request like a store without a queue.
 fn queueless(machine: &mut Acquisition, step: Step, now: Tick) -> Step {
     assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
-    machine.on_reply(now, waited(Turn::NoQueue, 0), now)
+    machine.on_reply(
+        now,
+        Reply::Queued(Ok(QueueStep::Unordered {
+            place: None,
+            must_poll: true,
+        })),
+        now,
+    )
 }
 
-fn waited(turn: Turn, ahead: u64) -> Reply {
+/// Answers a wait request like a lock file that has been written to.
+fn woken(ahead: u64) -> Reply {
     let place = Some(Place {
         ahead,
         waiting: ahead + 1,
     });
-    Reply::Waited(Ok(Waited { turn, place }))
+    Reply::Queued(Ok(QueueStep::Unordered {
+        place,
+        must_poll: false,
+    }))
 }
 
 fn beside(state: State, slot: u16, slots: u16) -> Holder {

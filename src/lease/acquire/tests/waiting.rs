@@ -25,7 +25,7 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_wait_limit() {
             "{step:?}"
         );
         // Only the first waiter has to notice the expiry.
-        let step = machine.on_reply(at(0), waited(Turn::Look, 3), at(0));
+        let step = machine.on_reply(at(0), woken(3), at(0));
         assert!(matches!(step, Step::Ask(Call::Look(_))));
         let step = machine.on_reply(at(0), looked_busy(left * SECOND), at(0));
         let longest = if wait_limit == WaitLimit::Forever {
@@ -38,7 +38,7 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_wait_limit() {
             "{step:?}"
         );
         // After a wake-up, it polls before it tries.
-        let step = machine.on_reply(at(0), waited(Turn::Look, 0), at(3));
+        let step = machine.on_reply(at(0), woken(0), at(3));
         assert!(matches!(step, Step::Ask(Call::Look(_))));
     }
 }
@@ -83,7 +83,7 @@ fn a_new_waiter_does_not_jump_the_queue() {
         matches!(&step, Step::Ask(Call::Wait(.., limit)) if *limit == SECOND),
         "{step:?}"
     );
-    let step = machine.on_reply(at(1), waited(Turn::Look, 0), at(2));
+    let step = machine.on_reply(at(1), woken(0), at(2));
     assert!(matches!(step, Step::Ask(Call::Look(_))));
     let next = request(machine.on_reply(at(2), Reply::Looked(Ok(Vec::new())), at(3)));
     assert!(!next.yields, "it has queued");
@@ -102,17 +102,14 @@ fn a_new_waiter_does_not_jump_the_queue() {
 }
 
 #[test]
-fn the_first_waiter_polls_often_and_the_last_rarely() {
+fn a_waiter_pauses_for_as_long_as_the_queue_says() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     machine.on_reply(at(0), busy(900 * SECOND), at(0));
-    machine.on_reply(at(0), waited(Turn::First, 0), at(0));
-    assert!(machine.wake_at().expect("a moment") <= at(100));
-    assert!(matches!(
-        machine.on_timer(at(100)),
-        Step::Ask(Call::Look(_))
-    ));
-    machine.on_reply(at(100), looked_busy(900 * SECOND), at(100));
-    machine.on_reply(at(100), waited(Turn::Far, 70), at(100));
+    machine.on_reply(
+        at(0),
+        Reply::Queued(Ok(QueueStep::Pause(20 * SECOND))),
+        at(100),
+    );
     let wake = machine.wake_at().expect("a moment");
     assert!(wake >= at(15_000) && wake <= at(26_000), "{wake:?}");
     // It asks for its place again, and does not try before those ahead.
@@ -126,10 +123,14 @@ fn a_woken_waiter_far_back_in_the_queue_asks_for_its_place_at_once() {
         let (mut machine, _) = begin(wait_limit);
         machine.on_reply(at(0), busy(900 * SECOND), at(0));
         assert!(machine.pausing_waiter().is_none());
-        machine.on_reply(at(0), waited(Turn::Far, 70), at(0));
+        machine.on_reply(
+            at(0),
+            Reply::Queued(Ok(QueueStep::Pause(20 * SECOND))),
+            at(0),
+        );
         machine.wake_in_queue(at(5));
         assert!(matches!(machine.on_timer(at(5)), Step::Ask(Call::Wait(..))));
-        machine.on_reply(at(5), waited(Turn::First, 0), at(5));
+        machine.on_reply(at(5), woken(0), at(5));
         assert!(machine.pausing_waiter().is_none());
     }
 }

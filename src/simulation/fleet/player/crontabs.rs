@@ -109,7 +109,7 @@ impl Player<'_> {
         self.play_until(at);
         self.enter(0, false);
         let mut store = simulated::open(Limits::for_command(millis(MINUTE))).expect("a connection");
-        let (Ok(rows), Ok(schedules)) = (store.holders(None), store.logbooks(None)) else {
+        let (Ok(rows), Ok(schedules)) = (store.holders(None), store.schedules(None)) else {
             return;
         };
         record.checks.push(at);

@@ -150,7 +150,7 @@ impl Player<'_> {
                         None
                     };
                     let reply = self.call(call);
-                    if let (Some(limit), Reply::Waited(Ok(_))) = (sleep, &reply) {
+                    if let (Some(limit), Reply::Queued(Ok(_))) = (sleep, &reply) {
                         process.stage = Some(Stage::Acquiring(machine, Some((now, reply))));
                         return self.sleep(process, Some(now + limit.max(millis(1))));
                     }

@@ -15,10 +15,11 @@ use crate::lock::{
     Claimant, Entry, Grant, Key, Kind, LEDGER_SLOTS, Owner, Request, Revocation, State, Terms, Ttl,
     Waiter,
 };
+use crate::store::contract::{Admin, Amendment, Locks, Records, Waiters};
 use crate::store::net::Dialer;
 use crate::store::queue::{LookPlan, QueueStore};
 use crate::store::{
-    Acquired, End, Finding, Released, Renewed, Revive, Store, StoreError, WAITER_FORGOTTEN,
+    Acquired, Backend, End, Finding, Released, Renewed, Revive, StoreError, WAITER_FORGOTTEN,
 };
 
 /// What goes wrong with the next exchange.
@@ -229,14 +230,14 @@ fn request(terms: Terms) -> Request {
     }
 }
 
-fn acquire(store: &mut dyn Store) -> Grant {
+fn acquire(store: &mut dyn Backend) -> Grant {
     match store.acquire(&request(Terms::default())) {
         Ok(Acquired::Granted(grant)) => grant,
         other => panic!("not granted: {other:?}"),
     }
 }
 
-fn is_busy(store: &mut dyn Store) -> bool {
+fn is_busy(store: &mut dyn Backend) -> bool {
     let answer = store.acquire(&request(Terms::default()));
     matches!(answer, Ok(Acquired::Busy(_)))
 }
@@ -268,9 +269,13 @@ fn a_grant_does_not_rely_on_a_read_of_only_some_slots() {
     block.expect("a block");
 
     let mut store = memory.open();
-    let answer = store.amend_slots(&request.key, &[LEDGER_SLOTS.start], &|rows, _| {
-        assert!(rows.is_empty(), "the block is in another slot");
-    });
+    let answer = (&mut store as &mut dyn Backend).amend_for(
+        Amendment::OfSlots(&[LEDGER_SLOTS.start]),
+        &request.key,
+        |rows, _| {
+            assert!(rows.is_empty(), "the block is in another slot");
+        },
+    );
     answer.expect("an answer");
 
     let answer = store.acquire(&request).expect("an answer");
@@ -389,7 +394,10 @@ fn closed_server_still_records_schedules() {
     };
     let answer = store.release(&grant, DONE, Some(&entry));
     assert_eq!(answer.expect("an answer"), Released::Released);
-    assert_eq!(store.schedules(None).expect("schedules").len(), 1);
+    assert_eq!(
+        store.declarations(None).expect("schedules").schedules.len(),
+        1
+    );
 }
 
 #[test]
@@ -449,7 +457,7 @@ fn waiters_are_listed_until_stale() {
     let (first, second) = (waiter(1), waiter(2));
     let mut place = |waiter: &Waiter| {
         let waited = store.wait(waiter, Duration::ZERO).expect("an answer");
-        let place = waited.place.expect("a place");
+        let place = waited.place().expect("a place");
         (place.ahead, place.waiting)
     };
     assert_eq!(place(&first), (0, 1));

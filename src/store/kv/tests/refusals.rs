@@ -14,7 +14,7 @@ fn stop_after(server: &FakeBackend, exchanges: usize) {
     server.fail(&faults);
 }
 
-fn is_granted(store: &mut dyn Store) -> bool {
+fn is_granted(store: &mut dyn Backend) -> bool {
     let answer = store.acquire(&request(Terms::default()));
     matches!(answer, Ok(Acquired::Granted(_)))
 }

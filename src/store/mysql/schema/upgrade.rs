@@ -52,7 +52,7 @@ fn compare_with_expected_schema(client: &mut ReconnectingClient) -> Result<Compa
     Ok(found)
 }
 
-/// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
+/// See [`Admin::pending_upgrade`](crate::store::contract::Admin::pending_upgrade).
 pub(in crate::store::mysql) fn pending_upgrade(
     client: &mut ReconnectingClient,
 ) -> Result<Option<Finding>> {

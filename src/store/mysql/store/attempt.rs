@@ -2,6 +2,7 @@
 
 use super::{CheckedTables, HistoryMode, MysqlStore};
 use crate::lock::{Grant, Holder, Key, Request, State};
+use crate::store::contract::Locks;
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::mysql::group::{GroupMembership, GroupNeed};
 use crate::store::mysql::locks::{self, WriterExclusion};
@@ -9,7 +10,6 @@ use crate::store::mysql::queue;
 use crate::store::mysql::schema::{self, SchemaHandles};
 use crate::store::mysql::session::{IS_IN_TRANSACTION, unless_galera_sql};
 use crate::store::mysql::sql::{ASSERTION_FAILED, BEGIN, COMMIT, SQL};
-use crate::store::parts::Locks;
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, OnSuccessRow, Packet, Result, SqlClient, StatementResult,
     read_holders,

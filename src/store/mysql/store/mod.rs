@@ -17,16 +17,16 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
     Revocation, SCHEDULE_SLOT, Ttl, Waiter,
 };
-use crate::store::parts::{Admin, Link, Locks, Waiters};
+use crate::store::contract::{Admin, Link, Locks, Waiters};
 use crate::store::phrases::RUN_INIT;
-use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_in_queue};
+use crate::store::queue::{self, LookPlan, Queue, QueueStep, QueueStore, QueueView};
 use crate::store::sql::{
     self, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, StatementResult,
     Tables, read_holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
-    Released, Renewed, Revive, SWEEP_BATCH_SIZE, StoreError, Swept, Waited,
+    Released, Renewed, Revive, SWEEP_BATCH_SIZE, StoreError, Swept,
 };
 use crate::system::clock::Tick;
 
@@ -242,12 +242,8 @@ impl Locks for MysqlStore {
 }
 
 impl Waiters for MysqlStore {
-    fn as_queue(&mut self) -> Option<&mut dyn QueueStore> {
-        Some(self)
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        wait_in_queue(self, waiter, limit)
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        queue::step(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {

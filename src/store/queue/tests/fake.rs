@@ -1,6 +1,7 @@
 //! A key and its waiters on a fake clock. Unless a test says otherwise, nobody is woken, which is
 //! the hardest case.
 
+use crate::lock::State;
 use std::fmt;
 use std::time::Duration;
 

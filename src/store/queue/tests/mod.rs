@@ -5,6 +5,7 @@ mod properties;
 mod rivals;
 mod steps;
 
+use crate::lock::State;
 use std::time::Duration;
 
 use self::fake::{FakeKey, SECOND, TICK, held};

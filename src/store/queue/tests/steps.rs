@@ -93,18 +93,11 @@ impl ScriptedStore {
                     told.push(format!("pause {}", length.as_millis()));
                 }
                 Ok(QueueStep::Looked { may_try: true, .. }) => told.push("try".into()),
-                Ok(QueueStep::Looked { .. }) => {}
+                Ok(QueueStep::Looked { .. } | QueueStep::Unordered { .. }) => {}
                 Err(_) => told.push("error".into()),
             }
         }
         told.join(", ")
-    }
-
-    /// Returns the turn that a program gets, and how long it has waited for it.
-    fn wait(&mut self, limit: Duration) -> (Turn, Duration) {
-        let (waiter, begun) = (self.waiter.clone(), clock::now());
-        let waited = wait_in_queue(self, &waiter, limit).expect("the store answers");
-        (waited.turn, clock::now() - begun)
     }
 }
 
@@ -279,36 +272,6 @@ fn only_a_waiter_far_back_gives_up_its_connection_for_a_pause() {
         let mut store = ScriptedStore::showing(QueueView { is_far, ..view });
         store.steps(2);
         assert_eq!(store.is_connected, !is_far);
-    }
-}
-
-#[test]
-fn a_program_is_told_to_try_only_if_it_would_overtake_nobody() {
-    let done = Holder {
-        state: State::Done,
-        ..held(0, 1)
-    };
-    let served = QueueView {
-        rows: vec![done],
-        ..behind(1)
-    };
-    let far = QueueView {
-        is_far: true,
-        ..behind(30)
-    };
-
-    for (view, expected) in [
-        (free(behind(0)), (Turn::Look, Duration::ZERO)),
-        (free(behind(1)), (Turn::Far, 2 * SECOND)),
-        (behind(1), (Turn::Look, 2 * SECOND)),
-        (polling(behind(1)), (Turn::Look, POLL)),
-        (served, (Turn::Look, Duration::ZERO)),
-        (far, (Turn::Far, Duration::ZERO)),
-    ] {
-        let mut store = ScriptedStore::showing(view);
-        store.queue.terms.once_per = Some(MINUTE);
-        assert_eq!(store.wait(2 * SECOND), expected, "{:?}", store.view);
-        assert_eq!(store.is_connected, !store.view.is_far);
     }
 }
 

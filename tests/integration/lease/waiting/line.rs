@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use dblock::store::{Limits, Secret, Store, endpoint};
+use dblock::internal::store::{Backend, Limits, Secret, endpoint};
 use nix::sys::signal::Signal::SIGTERM;
 use tempfile::TempDir;
 
@@ -82,7 +82,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    pub(super) fn open_store(&self) -> Box<dyn Store> {
+    pub(super) fn open_store(&self) -> Box<dyn Backend> {
         let password = self
             .host
             .needs_password()

@@ -4,8 +4,8 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
 
-use dblock::lock::{Key, State};
-use dblock::store::{StoreError, WAITER_FORGOTTEN};
+use dblock::internal::lock::{Key, State};
+use dblock::internal::store::{StoreError, WAITER_FORGOTTEN};
 
 use super::line::{AFTER_THE_DEAD, Line, SOON, on_each_server};
 use super::{await_waiters, waiting};

@@ -109,7 +109,7 @@ impl Host<'_> {
         self.dblock("init").code(0);
         let mut store = self.library().store();
         store.holders(None).expect("rows");
-        let key = dblock::lock::Key::new("stale").expect("a key");
+        let key = dblock::internal::lock::Key::new("stale").expect("a key");
         store.unblock(&key).expect_err("a write");
     }
 

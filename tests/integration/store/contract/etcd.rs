@@ -1,10 +1,10 @@
 //! What only etcd's store has to cope with: revisions that repeat, the server's own leases and its
 //! clock, and a member without a leader.
 
-use dblock::lock::Claimant;
-use dblock::store::retry::retry_until;
-use dblock::store::{Released, Revive, StoreError};
-use dblock::system::clock;
+use dblock::internal::lock::Claimant;
+use dblock::internal::store::retry::retry_until;
+use dblock::internal::store::{Released, Revive, StoreError};
+use dblock::internal::system::clock;
 use serde_json::json;
 
 use super::fixtures::open;

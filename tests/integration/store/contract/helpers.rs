@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use dblock::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Request, State, Terms, Ttl};
-use dblock::store::{Acquired, End, Released, Renewed, Revive, Store, StoreError};
-use dblock::system::clock::{self, Tick};
+use dblock::internal::lock::{
+    Claimant, Grant, Holder, Key, Kind, Owner, Request, State, Terms, Ttl,
+};
+use dblock::internal::store::{Acquired, Backend, End, Released, Renewed, Revive, StoreError};
+use dblock::internal::system::clock::{self, Tick};
 
 use super::fixtures::StoreFixture;
 use crate::support::wait;
@@ -51,7 +53,7 @@ pub(crate) fn request(name: &str, ttl: Ttl) -> Request {
 }
 
 /// Acquires a slot that must be free.
-pub(super) fn acquire(store: &mut dyn Store, request: &Request) -> Grant {
+pub(super) fn acquire(store: &mut dyn Backend, request: &Request) -> Grant {
     match store.acquire(request) {
         Ok(Acquired::Granted(grant)) => {
             assert_eq!(grant.key, request.key);
@@ -64,7 +66,7 @@ pub(super) fn acquire(store: &mut dyn Store, request: &Request) -> Grant {
 }
 
 /// Asserts that a slot is busy, and returns the rows of its key.
-pub(super) fn busy(store: &mut dyn Store, request: &Request) -> Vec<Holder> {
+pub(super) fn busy(store: &mut dyn Backend, request: &Request) -> Vec<Holder> {
     match store.acquire(request) {
         Ok(Acquired::Busy(rows)) => rows,
         other => panic!("{} was not busy: {other:?}", request.key),
@@ -72,24 +74,24 @@ pub(super) fn busy(store: &mut dyn Store, request: &Request) -> Vec<Holder> {
 }
 
 /// Asserts that a renewal finds the lease lost, and returns the rows of the key.
-pub(super) fn lost(store: &mut dyn Store, grant: &Grant, revive: Revive) -> Vec<Holder> {
+pub(super) fn lost(store: &mut dyn Backend, grant: &Grant, revive: Revive) -> Vec<Holder> {
     match store.renew(grant, long(), revive) {
         Ok(Renewed::Lost(rows)) => rows,
         other => panic!("{} was not lost: {other:?}", grant.key),
     }
 }
 
-pub(super) fn extend(store: &mut dyn Store, grant: &Grant, ttl: Ttl, revive: Revive) {
+pub(super) fn extend(store: &mut dyn Backend, grant: &Grant, ttl: Ttl, revive: Revive) {
     let answer = store.renew(grant, ttl, revive).expect("an answer");
     assert_eq!(answer, Renewed::Extended);
 }
 
-pub(super) fn release(store: &mut dyn Store, grant: &Grant) {
+pub(super) fn release(store: &mut dyn Backend, grant: &Grant) {
     let answer = store.release(grant, DONE, None).expect("an answer");
     assert_eq!(answer, Released::Released);
 }
 
-pub(super) fn rows(store: &mut dyn Store, name: &str) -> Vec<Holder> {
+pub(super) fn rows(store: &mut dyn Backend, name: &str) -> Vec<Holder> {
     store.holders(Some(&key(name))).expect("an answer")
 }
 
@@ -100,7 +102,7 @@ pub(super) fn only(rows: Vec<Holder>) -> Holder {
 }
 
 /// A call whose result matters only if it is an error.
-pub(super) type Call<'a> = dyn Fn(&mut dyn Store) -> Result<(), StoreError> + Sync + 'a;
+pub(super) type Call<'a> = dyn Fn(&mut dyn Backend) -> Result<(), StoreError> + Sync + 'a;
 
 /// Ends the leases of a key whose TTL is [`long`], without a call of any client.
 pub(super) fn expire(fixture: &dyn StoreFixture, name: &str) {
@@ -108,7 +110,7 @@ pub(super) fn expire(fixture: &dyn StoreFixture, name: &str) {
 }
 
 /// Waits until the lease of a key has expired, and returns its row.
-pub(super) fn await_expiry(store: &mut dyn Store, name: &str) -> Holder {
+pub(super) fn await_expiry(store: &mut dyn Backend, name: &str) -> Holder {
     let mut expired = None;
     wait::until("the lease to expire", || {
         let row = only(rows(store, name));

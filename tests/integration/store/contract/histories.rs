@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use dblock::lock::rules::{self, Rows};
-use dblock::lock::{
+use dblock::internal::lock::rules::{self, Rows};
+use dblock::internal::lock::{
     BLOCK_SLOT, Claimant, Grant, Holder, Now, Owner, Request, Revocation, Terms, Token, Ttl,
 };
-use dblock::store::{Acquired, End, Renewed, Revive, Store};
+use dblock::internal::store::{Acquired, Backend, End, Renewed, Revive};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, TestRunner};
@@ -81,7 +81,7 @@ fn deed() -> impl Strategy<Value = Deed> {
 /// A key in a store, and its model under the rules.
 struct Twins<'a> {
     fixture: &'a dyn StoreFixture,
-    store: Box<dyn Store>,
+    store: Box<dyn Backend>,
     key: String,
     rows: Rows,
     now: Now,

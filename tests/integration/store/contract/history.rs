@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use dblock::lock::{
-    Cause, Claimant, Ending, Ends, Entry, Grant, HOUR, Kind, Owner, Query, Schedule, Skip, Skips,
-    Token,
+use dblock::internal::lock::{
+    Cause, Claimant, Ending, Ends, Entry, Grant, HOUR, Key, Kind, Owner, Query, Skip, Skips, Token,
 };
-use dblock::store::retry::retry_until;
-use dblock::store::{End, Released, Revive, Store, Swept};
+use dblock::internal::schedule::Schedule;
+use dblock::internal::store::retry::retry_until;
+use dblock::internal::store::{Backend, End, Released, Revive, Swept};
 
 use crate::support::wait;
 
@@ -24,7 +24,7 @@ const ALL: Query = Query {
     limit: 1000,
 };
 
-fn all(store: &mut dyn Store) -> Vec<Entry> {
+fn all(store: &mut dyn Backend) -> Vec<Entry> {
     store.history(&ALL).expect("an answer")
 }
 
@@ -64,7 +64,7 @@ fn comparable(entry: &Entry) -> Entry {
 }
 
 #[track_caller]
-fn finish(store: &mut dyn Store, entry: &Entry) {
+fn finish(store: &mut dyn Backend, entry: &Entry) {
     let answer = store.release(&entry.grant, DONE, Some(entry));
     assert_eq!(answer.expect("an answer"), Released::Released);
 }
@@ -264,7 +264,7 @@ pub(super) fn a_schedule_keeps_the_last_success(fixture: &dyn StoreFixture) {
             ..entry(&grant, Ending::Exited, Some(status))
         };
         finish(store.as_mut(), &ended);
-        store.schedules(None).expect("an answer")
+        schedules(store.as_mut(), None)
     };
     assert_eq!(run(None, 0), []);
     let failed = only_one(run(Some(day), 1));
@@ -273,22 +273,24 @@ pub(super) fn a_schedule_keeps_the_last_success(fixture: &dyn StoreFixture) {
     let host = Some("a-host, 'quoted'".to_owned());
     assert_eq!(only_one(run(Some(day), 0)).host, host);
     let failed = only_one(run(Some(2 * day), 1));
-    assert!(
-        failed.ago < wait::LIMIT && !failed.is_overdue(),
-        "{failed:?}"
-    );
+    assert!(failed.ago < wait::LIMIT, "{failed:?}");
     assert_eq!((failed.host, failed.every), (host, 2 * day));
 
     // A schedule is not a lock, and only `retire` removes it.
     assert_eq!(rows(store.as_mut(), "k"), []);
     assert_eq!(store.sweep(day).expect("an answer"), Swept::default());
     let name = key("k");
-    let kept = store.schedules(Some(&name)).expect("an answer");
+    let kept = schedules(store.as_mut(), Some(&name));
     assert_eq!(kept.len(), 1);
-    assert_eq!(store.schedules(Some(&key("K"))).expect("an answer"), []);
+    assert_eq!(schedules(store.as_mut(), Some(&key("K"))), []);
     assert!(store.retire(&name).expect("an answer"));
     assert!(!store.retire(&name).expect("an answer"));
-    assert_eq!(store.schedules(None).expect("an answer"), []);
+    assert_eq!(schedules(store.as_mut(), None), []);
+}
+
+fn schedules(store: &mut dyn Backend, key: Option<&Key>) -> Vec<Schedule> {
+    let states = store.schedules(key).expect("an answer");
+    states.into_iter().map(Schedule::from).collect()
 }
 
 fn only_one(mut schedules: Vec<Schedule>) -> Schedule {
@@ -305,7 +307,7 @@ fn skip(name: &str, cause: Cause, token: u64) -> Skip {
 }
 
 /// Returns the counters of a key, merged if a new hour has begun meanwhile.
-fn skipped(store: &mut dyn Store, name: &str, cause: Cause) -> (u64, u64) {
+fn skipped(store: &mut dyn Backend, name: &str, cause: Cause) -> (u64, u64) {
     let counters = store.skips(&[key(name)], None, 1000).expect("an answer");
     let of_cause = |skips: &&Skips| skips.cause == cause;
     let of_cause: Vec<&Skips> = counters.iter().filter(of_cause).collect();

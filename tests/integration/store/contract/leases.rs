@@ -5,10 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use dblock::lock::{Claimant, Grant, Holder, Kind, Owner, Request, State, Terms, Token, Ttl};
-use dblock::store::retry::retry_until;
-use dblock::store::{Acquired, Initialized, Page, Released, Revive, Store, StoreError};
-use dblock::system::clock;
+use dblock::internal::lock::{
+    Claimant, Grant, Holder, Kind, Owner, Request, State, Terms, Token, Ttl,
+};
+use dblock::internal::store::retry::retry_until;
+use dblock::internal::store::{Acquired, Backend, Initialized, Page, Released, Revive, StoreError};
+use dblock::internal::system::clock;
 
 use super::fixtures::StoreFixture;
 use super::helpers::{
@@ -57,7 +59,7 @@ pub(super) fn timing_one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixt
 }
 
 /// Releases, and retries if the store is busy.
-fn release_with_retries(store: &mut dyn Store, grant: &Grant) {
+fn release_with_retries(store: &mut dyn Backend, grant: &Grant) {
     let answer = wait::until("a release", || match store.release(grant, DONE, None) {
         Err(StoreError::Transient(text)) => Err(text),
         answer => Ok(answer.expect("an answer")),
@@ -284,7 +286,7 @@ pub(super) fn rows_and_tokens_outlive_a_restart(fixture: &dyn StoreFixture) {
 // The owner check.
 
 /// Makes calls that must not change anything, and asserts that they do not.
-pub(super) fn assert_changes_nothing(store: &mut dyn Store, grant: &Grant) {
+pub(super) fn assert_changes_nothing(store: &mut dyn Backend, grant: &Grant) {
     let before = store.holders(None).expect("an answer");
     let of_key: Vec<_> = before
         .iter()
@@ -658,7 +660,7 @@ pub(super) fn keys_of_full_length_keep_their_last_byte(fixture: &dyn StoreFixtur
     ] {
         for end in ends {
             let name = format!("{}{end}", stem.repeat(times));
-            assert_eq!(name.len(), dblock::lock::KEY_MAX_BYTES);
+            assert_eq!(name.len(), dblock::internal::lock::KEY_MAX_BYTES);
             grants.push(acquire(store.as_mut(), &request(&name, long())));
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use dblock::store::{Revive, StoreError};
+use dblock::internal::store::{Revive, StoreError};
 
 use super::fixtures::sqlite::InFile;
 use super::fixtures::{Setup as _, open};

@@ -3,8 +3,8 @@
 //! A client may remember what it last saw of a key. So it must not read between that change and the
 //! call under test: the read would bring it up to date, and leave nothing for the server to refuse.
 
-use dblock::lock::{Grant, State};
-use dblock::store::{End, Released, Renewed, Revive, Store};
+use dblock::internal::lock::{Grant, State};
+use dblock::internal::store::{Backend, End, Released, Renewed, Revive};
 
 use super::fixtures::StoreFixture;
 use super::helpers::{
@@ -46,7 +46,7 @@ pub(super) fn the_first_call_after_a_takeover_spares_the_successor(fixture: &dyn
 fn assert_spares_successor(
     fixture: &dyn StoreFixture,
     name: &str,
-    call: impl FnOnce(&mut dyn Store, &Grant),
+    call: impl FnOnce(&mut dyn Backend, &Grant),
 ) {
     let mut holder = fixture.open();
     let grant = acquire(holder.as_mut(), &request(name, long()));

@@ -4,8 +4,8 @@
 use std::thread;
 use std::time::Duration;
 
-use dblock::lock::{Claimant, Token};
-use dblock::store::{Acquired, Store, StoreError};
+use dblock::internal::lock::{Claimant, Token};
+use dblock::internal::store::{Acquired, Backend, StoreError};
 
 use super::fixtures;
 use super::helpers::{acquire, busy, key, long, release, request};
@@ -16,7 +16,7 @@ use crate::support::{assert_promise, wait};
 /// A token from a clock that is decades ahead.
 const FUTURE_TOKEN: Token = Token(4_000_000_000_000_000);
 
-fn open(database: &Database<'_>) -> Box<dyn Store> {
+fn open(database: &Database<'_>) -> Box<dyn Backend> {
     fixtures::open(&database.url(), wait::LIMIT)
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Once;
 
-use dblock::lock::{Entry, Owner, Request, Row, SLOTS_MAX, Token};
+use dblock::internal::lock::{Entry, Owner, Request, Row, SLOTS_MAX, Token};
 
 use super::fixtures::mysql::OnShared;
 use super::fixtures::postgres::Direct;
@@ -50,7 +50,7 @@ fn assert_both_changes_count(
     create_records(fixture, name, count);
 
     let interfere = || {
-        let answer = fixture.open().amend(&key(name), &|rows, _| {
+        let answer = fixture.open().amend(&key(name), |rows, _| {
             let row = rows.get_mut(&FIRST_RECORD).expect("a record");
             row.claimant.pid += 1;
             rival_change(row);
@@ -58,7 +58,7 @@ fn assert_both_changes_count(
         answer.expect("the rival's change");
     };
     let interference = Once::new();
-    let answer = store.amend(&key(name), &|rows, _| {
+    let answer = store.amend(&key(name), |rows, _| {
         interference.call_once(interfere);
         for row in rows.values_mut() {
             row.claimant.pid += 1;
@@ -67,7 +67,7 @@ fn assert_both_changes_count(
     });
     answer.expect("a change");
 
-    let answer = store.amend(&key(name), &|rows, _| {
+    let answer = store.amend(&key(name), |rows, _| {
         let changes: Vec<_> = rows.values().map(|row| row.claimant.pid).collect();
         assert_eq!(changes, [2, 1][..count.into()], "{name}");
     });
@@ -107,7 +107,7 @@ fn a_lease_ends_only_with_the_record_of_its_run(fixture: &dyn StoreFixture) {
 
 /// Writes records with new owner ids, in place of any that exist.
 fn create_records(fixture: &dyn StoreFixture, name: &str, count: u16) {
-    let answer = fixture.open().amend(&key(name), &|rows, now| {
+    let answer = fixture.open().amend(&key(name), |rows, now| {
         for slot in FIRST_RECORD..FIRST_RECORD + count {
             let mut record = Request {
                 slot,

@@ -4,8 +4,8 @@ use std::io::Write as _;
 use std::net::{Shutdown, TcpListener};
 use std::thread;
 
-use dblock::lock::{Claimant, Token};
-use dblock::store::{Acquired, Revive, Store, StoreError};
+use dblock::internal::lock::{Claimant, Token};
+use dblock::internal::store::{Acquired, Backend, Revive, StoreError};
 
 use super::fixtures;
 use super::helpers::{acquire, busy, extend, key, long, lost, release, request, rows};
@@ -17,7 +17,7 @@ use crate::support::{assert_promise, wait};
 const SETTLING: &str = "0?settle=1h";
 const CONFIRMED: &str = "0?settle=0s&replicas=1";
 
-fn open(port: u16, rest: &str) -> Box<dyn Store> {
+fn open(port: u16, rest: &str) -> Box<dyn Backend> {
     fixtures::open(&format!("redis://127.0.0.1:{port}/{rest}"), wait::LIMIT)
 }
 
@@ -53,7 +53,7 @@ fn a_lost_lease_is_restored_only_during_the_settle_time() {
     let grant = acquire(holder.as_mut(), &request("k", long()));
 
     // After this read the holder believes that the server settles, so only the server can refuse.
-    let lose_data = |holder: &mut dyn Store| {
+    let lose_data = |holder: &mut dyn Backend| {
         let () = server.ask("FLUSHALL");
         assert_eq!(rows(holder, "k"), []);
     };

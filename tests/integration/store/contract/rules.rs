@@ -3,12 +3,14 @@
 
 use std::time::Duration;
 
-use dblock::lock::{
+use dblock::internal::lock::{
     BLOCK_SLOT, Claimant, Grant, Holder, Kind, Owner, Request, Revocation, State, Terms, Token,
     Waiter,
 };
-use dblock::store::{Acquired, End, Place, Released, Renewed, Revive, Store, WAITER_FORGOTTEN};
-use dblock::system::clock;
+use dblock::internal::store::{
+    Acquired, Backend, End, Place, Released, Renewed, Revive, WAITER_FORGOTTEN,
+};
+use dblock::internal::system::clock;
 
 use super::fixtures::StoreFixture;
 use super::helpers::{
@@ -64,7 +66,7 @@ fn lock_delay(length: Duration) -> Terms {
 
 /// Asserts that a request is contested, and releases its grant. Returns the grant and the key's
 /// other rows.
-pub(super) fn contested(store: &mut dyn Store, request: &Request) -> (Grant, Vec<Holder>) {
+pub(super) fn contested(store: &mut dyn Backend, request: &Request) -> (Grant, Vec<Holder>) {
     let (grant, rows) = match store.acquire(request) {
         Ok(Acquired::Contested(grant, rows)) => (grant, rows),
         other => panic!("{} was not contested: {other:?}", request.key),
@@ -81,7 +83,7 @@ pub(super) fn contested(store: &mut dyn Store, request: &Request) -> (Grant, Vec
 }
 
 /// Releases a held lease.
-fn finish(store: &mut dyn Store, grant: &Grant, end: End) {
+fn finish(store: &mut dyn Backend, grant: &Grant, end: End) {
     let answer = store.release(grant, end, None).expect("an answer");
     assert_eq!(answer, Released::Released);
 }
@@ -225,7 +227,7 @@ fn operator(reason: Option<&str>) -> Claimant {
 }
 
 /// Returns the row of the block among those of a key.
-fn the_block(store: &mut dyn Store) -> Holder {
+fn the_block(store: &mut dyn Backend) -> Holder {
     let mut all = rows(store, "k");
     all.retain(|row| row.state == State::Blocked);
     only(all)
@@ -474,7 +476,7 @@ pub(super) fn closed_row_is_not_a_lease(fixture: &dyn StoreFixture) {
 /// Waits until a request is granted, and returns the grant. Until then only this row may block it,
 /// in one of these states.
 fn await_grant(
-    store: &mut dyn Store,
+    store: &mut dyn Backend,
     ask: impl Fn() -> Request,
     held: &Grant,
     states: &[State],
@@ -597,7 +599,7 @@ fn waiter(name: &str, pid: u32) -> Waiter {
 }
 
 /// Returns the waiters, without the times.
-fn shown(store: &mut dyn Store, name: Option<&str>) -> Vec<Owner> {
+fn shown(store: &mut dyn Backend, name: Option<&str>) -> Vec<Owner> {
     let waiters = store.waiters(name.map(key).as_ref()).expect("an answer");
     waiters.into_iter().map(|waiter| waiter.id).collect()
 }
@@ -616,7 +618,7 @@ pub(super) fn waiters_are_shown_in_the_order_of_their_arrival(fixture: &dyn Stor
     let mut places = Vec::new();
     for waiter in &all {
         let mut client = fixture.open();
-        places.push(client.wait(waiter, AT_ONCE).expect("an answer").place);
+        places.push(client.wait(waiter, AT_ONCE).expect("an answer").place());
         clients.push(client);
     }
     let place = |ahead, waiting| Some(Place { ahead, waiting });
@@ -693,7 +695,7 @@ pub(super) fn stale_waiter_is_forgotten(fixture: &dyn StoreFixture) {
         ahead: 0,
         waiting: 1,
     };
-    assert_eq!(place.expect("an answer").place, Some(alone));
+    assert_eq!(place.expect("an answer").place(), Some(alone));
 }
 
 // Revoking.

@@ -1,7 +1,7 @@
 //! What only ZooKeeper's store has to cope with: sessions, versions that repeat, and members that lag.
 
-use dblock::store::retry::retry_until;
-use dblock::store::{Renewed, Revive};
+use dblock::internal::store::retry::retry_until;
+use dblock::internal::store::{Renewed, Revive};
 
 use super::fixtures::zookeeper::OnZooKeeper;
 use super::fixtures::{StoreFixture as _, open};

@@ -6,8 +6,8 @@ mod wrong_servers;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use dblock::lock::{Grant, Ttl};
-use dblock::store::{Acquired, Limits, Renewed, Revive, Store};
+use dblock::internal::lock::{Grant, Ttl};
+use dblock::internal::store::{Acquired, Backend, Limits, Renewed, Revive};
 
 use self::members::{Ensemble, Kind};
 use super::contract;
@@ -71,7 +71,7 @@ fn an_isolated_leader_stops_no_job(ensemble: &Ensemble) {
 }
 
 /// A holder of the one key that renews only when the test says so.
-struct Holder(Box<dyn Store>, Grant);
+struct Holder(Box<dyn Backend>, Grant);
 
 fn ttl() -> Ttl {
     Ttl::new(Duration::from_secs(40)).expect("a TTL")
@@ -79,7 +79,7 @@ fn ttl() -> Ttl {
 
 impl Holder {
     fn new(url: &str) -> Self {
-        let endpoint = dblock::store::endpoint(url, None).expect("a URL");
+        let endpoint = dblock::internal::store::endpoint(url, None).expect("a URL");
         let mut store = endpoint.open(Limits::for_command(wait::LIMIT));
         match store.acquire(&contract::request("k", ttl())) {
             Ok(Acquired::Granted(grant)) => Self(store, grant),

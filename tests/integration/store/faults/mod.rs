@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use dblock::system::clock::{self, Tick};
+use dblock::internal::system::clock::{self, Tick};
 use nix::sys::signal::Signal;
 
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};

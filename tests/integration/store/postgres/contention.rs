@@ -6,9 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use dblock::client::Client;
-use dblock::lock::Ttl;
-use dblock::store::{Acquired, Renewed, Revive};
+use dblock::internal::lock::Ttl;
+use dblock::internal::store::{Acquired, Limits, Renewed, Revive, Secret, endpoint};
 use nix::sys::signal::Signal;
 
 use crate::store::contract::request;
@@ -106,9 +105,9 @@ fn timing_many_distant_clients_do_not_delay_a_renewal() {
     let server = Postgres::start_with(&["max_connections=200"]);
     let database = Database::new(&server);
     let open = || {
-        let client =
-            Client::open_with_password(&database.url_at(far_away(server.port())), PASSWORD);
-        let mut store = client.expect("a client").store();
+        let url = database.url_at(far_away(server.port()));
+        let endpoint = endpoint(&url, Some(Secret::new(PASSWORD.into()))).expect("a URL");
+        let mut store = endpoint.open(Limits::for_command(Duration::from_secs(5)));
         store.prepare();
         store
     };

@@ -337,8 +337,8 @@ fn a_refusal_says_what_to_do_even_through_a_pool() {
 fn a_session_that_ended_while_idle_costs_no_call() {
     let database = Database::new(Postgres::shared());
     let url = format!("{}?password={PASSWORD}", database.url());
-    let endpoint = dblock::store::endpoint(&url, None).expect("a URL");
-    let mut store = endpoint.open(dblock::store::Limits::for_command(wait::LIMIT));
+    let endpoint = dblock::internal::store::endpoint(&url, None).expect("a URL");
+    let mut store = endpoint.open(dblock::internal::store::Limits::for_command(wait::LIMIT));
     store.holders(None).expect("a session");
     let ended = database.query(&format!(
         "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity \

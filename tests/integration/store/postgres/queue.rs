@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use dblock::lock::{Owner, Ttl, Waiter};
-use dblock::store::{Acquired, Limits, Secret, endpoint};
-use dblock::system::clock;
+use dblock::internal::lock::{Owner, Request, Ttl, Waiter};
+use dblock::internal::store::{Acquired, Limits, Secret, endpoint};
+use dblock::internal::system::clock;
 use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
 
 use crate::store::contract::request;
@@ -95,7 +95,7 @@ fn release_just_before_the_sleep_is_not_missed() {
 }
 
 #[test]
-fn a_wait_that_times_out_just_before_a_release_keeps_the_order() {
+fn an_attempt_that_yields_keeps_the_order_of_the_queue() {
     let store = TestStore::postgres();
     let release = hold(&store, "10m");
     let endpoint = endpoint(&store.url(), Some(Secret::new(PASSWORD.into()))).expect("a URL");
@@ -114,7 +114,11 @@ fn a_wait_that_times_out_just_before_a_release_keeps_the_order() {
         client
     });
     release();
-    let answers = [second.acquire(&request()), first.acquire(&request())];
+    let yielding = || Request {
+        yields: true,
+        ..request()
+    };
+    let answers = [second.acquire(&yielding()), first.acquire(&yielding())];
     assert!(
         matches!(answers, [Ok(Acquired::Queued(_)), Ok(Acquired::Granted(_))]),
         "{answers:?}"

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use dblock::lock::Ttl;
-use dblock::store::{Acquired, End, Limits, Revive, Secret, Store, endpoint};
-use dblock::system::clock;
+use dblock::internal::lock::Ttl;
+use dblock::internal::store::{Acquired, Backend, End, Limits, Revive, Secret, endpoint};
+use dblock::internal::system::clock;
 use nix::sys::signal::Signal::SIGSTOP;
 
 use super::queue::await_count;
@@ -23,7 +23,7 @@ fn run(store: &TestStore<'_>, lock: &str) -> Dblock {
     turns::dblock(&format!("{}?lock={lock}", store.url())).args(["run", "--key", "k"])
 }
 
-fn open(store: &TestStore<'_>) -> Box<dyn Store> {
+fn open(store: &TestStore<'_>) -> Box<dyn Backend> {
     let url = format!("{}?lock=session", store.url());
     let endpoint = endpoint(&url, Some(Secret::new(PASSWORD.into()))).expect("a URL");
     endpoint.open(Limits::for_command(wait::LIMIT))

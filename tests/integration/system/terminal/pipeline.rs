@@ -1,6 +1,6 @@
 //! A job in a pipeline, whose other members may also need the terminal.
 
-use dblock::system::processes::children;
+use dblock::internal::system::processes::children;
 use nix::unistd::Pid;
 
 use super::*;

@@ -1,8 +1,8 @@
 //! Members of a replication group or a Galera cluster, imitated by a proxy in front of MariaDB.
 //! `tests/matrix` has the real ones.
 
-use dblock::lock::{Claimant, SCHEDULE_SLOT};
-use dblock::store::{Acquired, Revive, StoreError};
+use dblock::internal::lock::{Claimant, SCHEDULE_SLOT};
+use dblock::internal::store::{Acquired, Revive, StoreError};
 
 use super::{Changes, open_over, rewriting, through};
 use crate::store::contract::fixtures;
@@ -95,7 +95,7 @@ fn a_member_of_a_group_catches_up_before_a_holder_reads_the_records() {
         database.query("INSERT INTO backlog SELECT * FROM dblock_lock");
         database.query(&format!("UPDATE backlog SET slot={SCHEDULE_SLOT}"));
 
-        let answer = store.amend(&key("k"), &|rows, _| {
+        let answer = store.amend(&key("k"), |rows, _| {
             assert!(rows.contains_key(&SCHEDULE_SLOT))
         });
         answer.expect("the records");

@@ -9,8 +9,8 @@ mod wrong_tables;
 
 use std::thread;
 
-use dblock::lock::{Claimant, Token};
-use dblock::store::{Acquired, Store};
+use dblock::internal::lock::{Claimant, Token};
+use dblock::internal::store::{Acquired, Backend};
 
 use super::fixtures::mysql::OnServer;
 use super::fixtures::{StoreFixture, open};
@@ -29,7 +29,7 @@ fn admin_url_over(database: &Database<'_>, ports: &[u16]) -> String {
 }
 
 /// Returns an administrator's client of the hosts on these ports.
-fn open_over(database: &Database<'_>, ports: &[u16]) -> Box<dyn Store> {
+fn open_over(database: &Database<'_>, ports: &[u16]) -> Box<dyn Backend> {
     open(&admin_url_over(database, ports), wait::LIMIT)
 }
 
@@ -41,7 +41,7 @@ fn rewriting(database: &Database<'_>, changes: Changes) -> MysqlProxy {
 fn through<T>(
     database: &Database<'_>,
     changes: Changes,
-    calls: impl FnOnce(&mut dyn Store) -> T,
+    calls: impl FnOnce(&mut dyn Backend) -> T,
 ) -> T {
     let proxy = rewriting(database, changes);
     calls(open_over(database, &[proxy.port()]).as_mut())

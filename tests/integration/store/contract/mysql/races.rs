@@ -3,8 +3,8 @@
 use std::thread;
 use std::time::Duration;
 
-use dblock::lock::{Request, State};
-use dblock::store::{Revive, StoreError, endpoint};
+use dblock::internal::lock::{Request, State};
+use dblock::internal::store::{Revive, StoreError, endpoint};
 
 use super::{Changes, through};
 use crate::store::contract::fixtures::StoreFixture as _;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use dblock::client::Client;
-use dblock::store::{Revive, StoreError};
+use dblock::internal::store::{Revive, StoreError};
 
 use super::{admin_url_over, open_over, rewriting};
 use crate::store::contract::helpers::{acquire, extend, long, lost, only, request, rows};
@@ -83,8 +83,9 @@ fn without_a_primary_only_monitoring_gets_an_answer() {
 
     let client = Client::open_with_password(&url, PASSWORD).expect("a client");
     let mut monitor = client.store();
-    assert_eq!(only(rows(monitor.as_mut(), "k")).grant, grant);
-    let answer = monitor.acquire(&request("other", long()));
+    let shown = monitor.holders(Some(&grant.key)).expect("a replica's rows");
+    assert_eq!(only(shown).grant, grant);
+    let answer = monitor.unblock(&grant.key);
     assert!(matches!(answer, Err(StoreError::ReadOnly(_))), "{answer:?}");
 
     // A host that does not answer may be the primary.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use dblock::lock::{Holder, State};
-use dblock::store::{Revive, Store};
+use dblock::internal::lock::{Holder, State};
+use dblock::internal::store::{Backend, Revive};
 
 use crate::store::contract::fixtures::StoreFixture;
 use crate::store::contract::fixtures::mysql::OnServer;
@@ -44,7 +44,7 @@ const LONG_AGO: &str = "1700000000000";
 const IN_2099: &str = "4070908800000";
 
 /// Asserts that a row can be seen, alone and among others.
-fn seen(store: &mut dyn Store, name: &str) -> Holder {
+fn seen(store: &mut dyn Backend, name: &str) -> Holder {
     let row = only(rows(store, name));
     let all = store.holders(None).expect("an answer");
     let among = all.into_iter().filter(|r| r.grant == row.grant).collect();

@@ -1,7 +1,7 @@
 //! Tables that were created or changed by hand, and missing privileges. The first attempt to
 //! acquire detects them, and leaves no row behind.
 
-use dblock::store::{Initialized, StoreError};
+use dblock::internal::store::{Initialized, StoreError};
 
 use crate::store::contract::fixtures::mysql::{OnServer, open_admin};
 use crate::store::contract::fixtures::{StoreFixture, open};
@@ -21,7 +21,7 @@ fn dump(database: &Database<'_>) -> Dump {
 fn assert_refused(fixture: &OnServer<'_>, says: &[&str]) {
     let before = dump(&fixture.database);
     let mut store = fixture.open();
-    let widest = "x".repeat(dblock::lock::KEY_MAX_BYTES);
+    let widest = "x".repeat(dblock::internal::lock::KEY_MAX_BYTES);
     // The same store twice: it must not accept the tables at the second attempt.
     for name in ["held", "free", &widest] {
         match store.acquire(&request(name, long())) {
