@@ -1,56 +1,55 @@
 // Releases the lock that main.js has taken, and fails the job if it was not held to the end.
 const { spawnSync } = require("node:child_process");
 const fs = require("node:fs");
+const { annotate, print } = require("./log.js");
+const { canSeeAll, leftovers } = require("./processes.js");
 
 const NOT_HELD = 77;
 const env = process.env;
 
-// Returns what proc_pid_stat(5) has about a process.
-function status(pid) {
-  const fields = fs.readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1).split(" ");
-  return { parent: fields[1], session: fields[3] };
-}
+// Returns whether a step may still be running. The lease then ends with the holder: see main.js.
+function leaveToHolder({ key, since, awaited }) {
+  const jobStatus = env["INPUT_JOB-STATUS"];
+  if (jobStatus === "success") return false;
 
-// Returns the processes that the job's steps have left. To cancel a step, the runner signals only
-// its shell, and it ends the others after all post steps. It finds them by this variable too.
-function leftovers() {
-  if (!env.RUNNER_TRACKING_ID) return [];
-  const mark = `RUNNER_TRACKING_ID=${env.RUNNER_TRACKING_ID}`;
-  const own = new Set();
-  for (let pid = `${process.pid}`; Number(pid) > 0; pid = status(pid).parent) own.add(pid);
-  const isLeft = (pid) => {
-    try {
-      const isMarked = fs.readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(mark);
-      // An agent leads a session of its own, and so does the process that renews the lease.
-      return isMarked && status(pid).session !== pid;
-    } catch {
-      // It has ended, or is another user's.
-      return false;
-    }
-  };
-  return fs.readdirSync("/proc").filter((pid) => /^\d+$/.test(pid) && !own.has(pid) && isLeft(pid));
-}
-
-function release({ program, key, owner }) {
-  const left = env["INPUT_JOB-STATUS"] === "success" ? [] : leftovers();
-  if (left.length > 0) {
-    // The lease ends with the runner's process, or expires once the runner has ended its renewal.
-    console.log(`::warning::"${key}" stays locked until the runner has ended pid ${left.join(", ")}`);
-    return 0;
+  const left = leftovers(since);
+  const isCancelled = jobStatus === "cancelled";
+  if (isCancelled && left.length > 0) {
+    fs.appendFileSync(awaited, `${left.join("\n")}\n`);
+    annotate("warning", `"${key}" stays locked until these processes have ended: ${left.join(", ")}`);
+    return true;
   }
+
+  // After a failure, what is left may be a server that is meant to stay, so the holder does not wait for it.
+  if (left.length > 0 || (isCancelled && !canSeeAll())) {
+    annotate("warning", `"${key}" stays locked until the end of the job, because a step may still be running`);
+    return true;
+  }
+  return false;
+}
+
+function release({ program, key, owner, holder }) {
   const args = ["release", `--key=${key}`, `--owner=${owner}`];
-  return spawnSync(program, args, { stdio: "inherit" }).status;
+  const { status, stderr } = spawnSync(program, args, { encoding: "utf8" });
+  for (const line of stderr?.match(/.+/g) ?? []) print(line, process.stderr);
+
+  try {
+    process.kill(-holder);
+  } catch {
+    // It has ended already.
+  }
+  return status;
 }
 
 if (env.STATE_lease) {
   const lease = JSON.parse(env.STATE_lease);
   const { key, lost } = lease;
-  const released = release(lease);
+  const released = leaveToHolder(lease) ? 0 : release(lease);
   const loss = fs.existsSync(lost) && fs.readFileSync(lost, "utf8");
   if (loss || released === NOT_HELD) {
-    console.log(`::error::${loss || `"${key}" is lost`}; another job may have run at the same time`);
+    annotate("error", `${loss || `"${key}" is lost`}; another job may have run at the same time`);
     process.exitCode = 1;
   } else if (released !== 0) {
-    console.log(`::warning::"${key}" could not be released, and expires after its TTL`);
+    annotate("warning", `"${key}" could not be released, and expires after its TTL`);
   }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use nix::sys::signal::Signal;
 
 use super::{Host, recipe};
-use crate::support::dblock::{Dblock, PROGRAM};
+use crate::support::dblock::{Dblock, Output, PROGRAM};
 use crate::support::process::Process;
 use crate::support::skip::skipped;
 use crate::support::{PASSWORD, wait};
@@ -97,12 +97,16 @@ impl Job {
 
     fn node(&self, file: &str, input: &str) -> Dblock {
         let script = format!("{}/action/{file}", env!("CARGO_MANIFEST_DIR"));
-        let folder = &self.0.programs;
         // A shell drops variables with a dash in their names.
         let call = self
             .0
             .call(&format!("exec env {input} node \"$0\""))
             .arg(script);
+        self.with_runner_variables(call)
+    }
+
+    fn with_runner_variables(&self, call: Dblock) -> Dblock {
+        let folder = &self.0.programs;
         let files = ["GITHUB_PATH", "GITHUB_STATE", "GITHUB_OUTPUT"].into_iter();
         files
             .fold(call, |call, name| call.env(name, folder.join(name)))
@@ -122,7 +126,9 @@ impl Job {
     fn post_with(&self, input: &str) -> Dblock {
         let state = self.written("GITHUB_STATE");
         let lease = state.trim_start_matches("lease=");
-        self.node("post.js", input).env("STATE_lease", lease)
+        // In a session of its own, it cannot take the processes of other tests for steps.
+        self.node("post.js", &format!("{input} setsid --wait"))
+            .env("STATE_lease", lease)
     }
 
     fn written(&self, name: &str) -> String {
@@ -247,4 +253,104 @@ fn an_action_that_is_cancelled_just_as_dblock_starts_stops_it() {
     let main = main.env("NODE_OPTIONS", format!("--require {}", preload.display()));
     let ended = main.run().code(1);
     ended.stdout("::error::no lock: dblock ended with SIGTERM\n");
+}
+
+/// A runner that cancels a step, and ends after the post step. Like GitHub's, it signals only the
+/// step's shell. The step leaves a file when it begins and when it ends.
+const CANCELLING_RUNNER: &str = r#"
+    export RUNNER_TRACKING_ID=github_$$
+    node "$ACTION/main.js" || exit
+    sh -c "$STEP; true" >/dev/null 2>&1 &
+    until [ -e began ]; do sleep 0.05; done
+    kill $! 2>/dev/null
+    wait $!
+    env "STATE_$(cat "$GITHUB_STATE")" INPUT_JOB-STATUS=cancelled node "$ACTION/post.js"
+"#;
+
+impl Job {
+    /// Returns the call of a runner, in a session of its own.
+    fn cancelled_in(&self, step: &str) -> Dblock {
+        self.with_runner_variables(self.0.call("exec setsid --wait sh -c \"$RUNNER\""))
+            .env("RUNNER", CANCELLING_RUNNER)
+            .env("ACTION", concat!(env!("CARGO_MANIFEST_DIR"), "/action"))
+            .env("INPUT_KEY", "staging")
+            .env("STEP", step)
+    }
+}
+
+/// `env -i` removes the runner's variable, as sudo does.
+#[test]
+fn the_lock_lasts_as_long_as_a_cancelled_step_that_the_runner_cannot_find() {
+    let Some(job) = Job::new() else { return };
+    let store = &job.0.store;
+    let gate = store.gate();
+    let deploy = format!("#!/bin/sh\n: >began\n{}", gate.wait());
+    job.0.program("deploy.sh", &deploy);
+
+    let runner = job.cancelled_in("env -i PATH=\"$PATH\" deploy.sh");
+    let ended = runner.env("INPUT_TTL", "9s").run().code(0);
+    assert!(ended.text().contains("stays locked until"), "{ended:?}");
+
+    // By its next renewal, the lease would have ended with the runner.
+    let renewals = store.rows("staging")[0].renewals;
+    wait::until("a renewal", || {
+        let rows = store.rows("staging");
+        wait::check(rows[0].renewals > renewals, format!("{rows:?}"))
+    });
+
+    gate.open();
+    wait::until("the release", || {
+        let rows = store.rows("staging");
+        wait::check(rows.is_empty(), format!("{rows:?}"))
+    });
+}
+
+#[test]
+fn a_cancelled_job_that_leaves_no_process_releases_its_lock_at_once() {
+    let Some(job) = Job::new() else { return };
+    let ended = job.cancelled_in(": >began").run().code(0);
+    assert!(!ended.text().contains("stays locked"), "{ended:?}");
+    job.0.store.assert_free("staging");
+}
+
+/// Returns the commands that the runner finds in a step's output, without those that turn them off and on.
+fn runner_commands(output: &Output) -> Vec<String> {
+    let mut commands = Vec::new();
+    for stream in [output.text(), output.stderr_text()] {
+        let mut lines = stream.lines();
+        while let Some(line) = lines.next() {
+            if let Some(token) = line.strip_prefix("::stop-commands::") {
+                let resume = format!("::{token}::");
+                assert!(lines.any(|line| line == resume), "{output:?}");
+            } else if line.trim_start().starts_with("::") || line.contains("##[") {
+                commands.push(line.to_owned());
+            }
+        }
+    }
+    commands
+}
+
+#[test]
+fn the_runner_reads_no_command_in_a_key_and_decodes_nothing() {
+    const KEY: &str = "##[error]50%0Aoff";
+    let Some(job) = Job::new() else { return };
+    let first = job.main(KEY).run().code(0);
+    assert!(first.text().contains(KEY), "{first:?}");
+    assert_eq!(runner_commands(&first), [""; 0]);
+
+    // This time it is dblock that prints the key.
+    let second = job.main(KEY).run().code(1);
+    assert!(second.text().contains(KEY), "{second:?}");
+    assert_eq!(
+        runner_commands(&second),
+        ["::error::no lock: dblock ended with 75"]
+    );
+
+    let owner = &job.0.store.rows(KEY)[0].owner;
+    let release = format!("dblock release --key '{KEY}' --owner {owner}");
+    job.0.call(&release).run().code(0);
+    assert_eq!(
+        runner_commands(&job.post().run().code(1)),
+        ["::error::\"##[error]50%250Aoff\" is lost; another job may have run at the same time"]
+    );
 }
