@@ -36,8 +36,17 @@ impl DailyMail {
         Self::new(prefix, host, format!("{} {key}", store.identity()))
     }
 
-    /// Returns the mail limit for an unscheduled command, or `None` if a person is watching. The file
-    /// is named after the line's store options, because the settings may be broken.
+    /// The file is named after the line's store options, because the settings may be broken.
+    pub(super) fn for_store_choice(
+        prefix: &str,
+        store_choice: &str,
+        subject: &dyn Display,
+    ) -> Self {
+        let host = config::claimant(&[], None).host;
+        Self::new(prefix, &host, format!("{store_choice} {subject}"))
+    }
+
+    /// Returns the mail limit for an unscheduled command, or `None` if a person is watching.
     pub(super) fn for_unscheduled_command(
         prefix: &str,
         subject: &dyn Display,
@@ -47,9 +56,8 @@ impl DailyMail {
             return None;
         }
 
-        let subject = format!("{} {subject}", session.sources.describe_store_choice());
-        let host = config::claimant(&[], None).host;
-        Some(Self::new(prefix, &host, subject))
+        let store_choice = session.sources.describe_store_choice();
+        Some(Self::for_store_choice(prefix, &store_choice, subject))
     }
 
     /// Returns whether cron has mailed the problem within the last day. `period` is the time between

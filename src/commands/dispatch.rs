@@ -3,7 +3,8 @@
 use anyhow::Error;
 use clap::ArgMatches;
 
-use super::session::Session;
+use super::daily_mail::{MailRole, REMARK};
+use super::session::{Session, console_for};
 use super::{
     alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, init,
     metrics, resolve, retire, run, status,
@@ -20,6 +21,7 @@ pub(super) fn dispatch(invocation: &Invocation, matches: &ArgMatches, sources: S
     if let Some(store) = invocation.store() {
         set_up_output(store, invocation.key());
     }
+    let store_choice = sources.describe_store_choice();
     let session = Session::new(invocation, sources);
     let console = session.console;
 
@@ -30,11 +32,10 @@ pub(super) fn dispatch(invocation: &Invocation, matches: &ArgMatches, sources: S
         console.advise(&advice);
     }
 
-    let exit = execute(invocation, session).unwrap_or_else(|error| report_error(&error));
-    if exit == Status::Config.into() {
-        console.print_withheld_advice();
+    match execute(invocation, session) {
+        Ok(exit) => exit_after_advice(exit, console),
+        Err(error) => report_error(&error, invocation, &store_choice),
     }
-    exit
 }
 
 pub(super) fn execute(invocation: &Invocation, session: Session) -> Result<Exit, Error> {
@@ -77,14 +78,35 @@ fn print_and_succeed(text: &str) -> Result<Exit, Error> {
     Ok(Exit::SUCCESS)
 }
 
-/// Prints an error, and returns its exit status.
-pub(super) fn report_error(error: &Error) -> Exit {
-    let line = format!("{error:#}");
+/// Prints an error, and returns its exit status. Cron gets a run's broken settings only once a day.
+pub(super) fn report_error(error: &Error, invocation: &Invocation, store_choice: &str) -> Exit {
+    let console = console_for(invocation.store());
+    let exit = Exit::of(error);
+    let role = match invocation {
+        Invocation::Run(args) if exit == Status::Config.into() => {
+            run::role_for_broken_settings(args, store_choice, console)
+        }
+        _ => None,
+    };
+    let line = match role {
+        None => format!("{error:#}"),
+        Some(MailRole::Reports) => format!("{error:#}; {REMARK}"),
+        Some(MailRole::StaysSilent) => return exit,
+    };
+
     // `NO_STORE` is the only error whose advice follows a colon.
     let message = match config::advice_for_no_store(&line) {
         Some(advice) => ErrorMessage::new(config::NO_STORE, advice),
         None => ErrorMessage::from_line(&line, &config::arguments_and_variables()),
     };
-    Console::default().error(&message);
-    Exit::of(error)
+    console.error(&message);
+    exit_after_advice(exit, console)
+}
+
+/// Prints the advice that was withheld, if it may explain this exit status.
+fn exit_after_advice(exit: Exit, console: Console) -> Exit {
+    if exit == Status::Config.into() {
+        console.print_withheld_advice();
+    }
+    exit
 }

@@ -27,19 +27,22 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
     let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
         let args: Vec<OsString> = args.into_iter().collect();
         config::hide_passwords_of_process(&args);
-        match parse_and_run(&args) {
-            Ok(exit) => exit,
-            Err(ParseError::Usage(error)) => usage::print_help_or_error(error, &args),
-            Err(ParseError::Settings(error)) => report_error(&error.into()),
-        }
+        parse_and_run(&args).unwrap_or_else(|error| usage::print_help_or_error(error, &args))
     }));
     outcome.unwrap_or(Status::Internal.into())
 }
 
-fn parse_and_run(args: &[OsString]) -> Result<Exit, ParseError> {
+fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let typed = Parsed::as_typed(args)?;
     let sources = Sources::new(typed.invocation.store().unwrap_or(&StoreArgs::default()));
-    let parsed = typed.with_defaults(args, &sources)?;
 
-    Ok(dispatch(&parsed.invocation, &parsed.matches, sources))
+    match typed.with_defaults(args, &sources) {
+        Ok(parsed) => Ok(dispatch(&parsed.invocation, &parsed.matches, sources)),
+        Err(ParseError::Usage(error)) => Err(error),
+        Err(ParseError::Settings(error)) => {
+            let invocation = Parsed::as_typed(args)?.invocation;
+            let store_choice = sources.describe_store_choice();
+            Ok(report_error(&error.into(), &invocation, &store_choice))
+        }
+    }
 }

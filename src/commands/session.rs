@@ -86,12 +86,7 @@ impl Session {
     /// Returns a session for a command that requires no particular store capability.
     pub(super) fn from_store_args(args: Option<&StoreArgs>, sources: Sources) -> Self {
         Self {
-            console: Console {
-                quiet: args.is_some_and(|args| args.quiet),
-                verbose: args.is_some_and(|args| args.verbose),
-                mailed: false,
-                reviews_input: false,
-            },
+            console: console_for(args),
             sources,
             need: None,
             replica_reads: ReplicaReads::Never,
@@ -305,6 +300,14 @@ impl Session {
         self.write_and_confirm(|store, doubtful| {
             retry::attempt_release(store, grant, end, entry, doubtful)
         })
+    }
+}
+
+pub(super) fn console_for(args: Option<&StoreArgs>) -> Console {
+    Console {
+        quiet: args.is_some_and(|args| args.quiet),
+        verbose: args.is_some_and(|args| args.verbose),
+        ..Console::default()
     }
 }
 

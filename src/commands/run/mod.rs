@@ -1,5 +1,6 @@
 //! `dblock run`: prepare, acquire the lock, run the job.
 
+mod broken_settings;
 mod delivery;
 mod epilogue;
 mod full_history;
@@ -18,6 +19,8 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use nix::sys::signal::SigSet;
 
+use self::broken_settings::mail_about_settings;
+pub(super) use self::broken_settings::role_for_broken_settings;
 use self::mail::RunMail;
 use self::outage::OutageAlarm;
 use self::runner::{Runner, job_variables};
@@ -42,6 +45,7 @@ use crate::system::signals::Inherited;
 
 pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error> {
     let console = session.console;
+    let store_choice = session.sources.describe_store_choice();
     let outers = config::outer_leases()?;
     let settings = session.settings_if_any()?;
     let spec = RunSpec::new(args, settings);
@@ -69,6 +73,10 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         return Err(config::no_store_error().into());
     };
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
+    let is_started_by_cron = setup.console.mailed || spec.is_service_under_cron(console);
+    if is_started_by_cron {
+        mail_about_settings(&claim.key, &store_choice).reset();
+    }
 
     // Acquire.
     let store = settings.endpoint.as_ref();
@@ -95,7 +103,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     setup.scheduled_start = obtained.scheduled_start;
 
     // Run, or explain why not.
-    let mail = if console.mailed || spec.is_service_under_cron(console) {
+    let mail = if is_started_by_cron {
         Some(RunMail::new(&claim.key, store, &setup.claimant.host))
     } else {
         None

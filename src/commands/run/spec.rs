@@ -144,6 +144,20 @@ impl RunSpec {
         self.claim.is_service && does_not_wait && console.quiet && console.is_unattended()
     }
 
+    /// Returns whether this run is started again and again, with its output mailed each time.
+    pub(super) fn is_started_by_cron(&self, console: Console) -> bool {
+        (self.is_scheduled() && !self.trigger().is_manual()) || self.is_service_under_cron(console)
+    }
+
+    fn trigger(&self) -> Trigger {
+        match self.trigger {
+            Some(TriggerArg::Manual) => Trigger::Forced,
+            None if output::is_interactive() => Trigger::Terminal,
+            _ if processes::is_reboot_job() => Trigger::Reboot,
+            _ => Trigger::Scheduler,
+        }
+    }
+
     /// Describes this start and finds its due time, if the job is a scheduled one.
     pub(super) fn scheduled_start(
         &self,
@@ -162,12 +176,7 @@ impl RunSpec {
         let mut start = ScheduledStart::starting_at(every, clock::host_time());
         start.names_zone = names_zone;
         start.policy = self.policy.clone();
-        start.trigger = match self.trigger {
-            Some(TriggerArg::Manual) => Trigger::Forced,
-            None if output::is_interactive() => Trigger::Terminal,
-            _ if processes::is_reboot_job() => Trigger::Reboot,
-            _ => Trigger::Scheduler,
-        };
+        start.trigger = self.trigger();
 
         let schema = settings.schema.as_deref();
         let command = config::command_for_job_id(&self.command);

@@ -1,9 +1,11 @@
 //! What one sick host among healthy ones sends, by `dblock alert` and by cron's mail.
 
-use crate::support::PASSWORD_VARIABLE;
+use std::fs;
+
 use crate::support::dblock::Output;
 use crate::support::fleet::{Change, Fleet};
 use crate::support::host_names::may_name_hosts;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE};
 
 const ENTRY: &str = "dblock run --key $K --every '0 * * * *' --tries 1";
 
@@ -99,4 +101,42 @@ fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
     }
     assert!(!page.contains("hunter2"), "{page}");
     assert!(include_str!("../../../docs/tasks.md").contains(&format!("## {task}\n")));
+}
+
+#[test]
+fn broken_settings_are_mailed_once_a_day_and_again_after_a_repair() {
+    let fleet = Fleet::on_server();
+    let (password, config) = (fleet.store.file("password"), fleet.store.file("config"));
+    let start = |time, line: &str| {
+        fleet
+            .at(time)
+            .shell(&format!("{line} -- true"))
+            .env_remove(PASSWORD_VARIABLE)
+            .env("DBLOCK_PASSWORD_FILE", &password)
+            .env("DBLOCK_CONFIG", &config)
+            .env("XDG_STATE_HOME", fleet.store.file("state"))
+            .run()
+    };
+    fs::write(&config, "").expect("a file");
+
+    let mail = ["password", "once a day"];
+    start("01-04 02:00", ENTRY).code(78).one_line(&mail);
+    start("01-04 03:00", ENTRY).code(78).quiet();
+    start("01-05 02:00", ENTRY).code(78).one_line(&mail);
+
+    // A person, or a run without a schedule, always gets the error.
+    for line in [
+        &format!("{ENTRY} --trigger manual"),
+        &format!("{ENTRY} --verbose"),
+        "dblock run --key $K",
+    ] {
+        start("01-05 02:30", line).code(78).says(&["password"]);
+    }
+
+    fs::write(&password, PASSWORD).expect("a file");
+    start("01-05 03:00", ENTRY).code(0);
+    fs::write(&config, "not TOML").expect("a file");
+    let mail = ["config", "once a day"];
+    start("01-05 04:00", ENTRY).code(78).one_line(&mail);
+    start("01-05 05:00", ENTRY).code(78).quiet();
 }
