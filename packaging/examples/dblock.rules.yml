@@ -26,6 +26,19 @@ groups:
           severity: warning
         annotations:
           summary: "No host exports dblock's metrics"
+      # A key that `dblock metrics` names is mistyped, or its job has got another key. The last value
+      # bridges a short outage of the store, after which `for` would begin again.
+      - alert: DblockKeyUnknown
+        expr: |
+          max without (instance) (
+            last_over_time(dblock_key_known[1h])
+              unless ignoring (key) time() - dblock_collected_timestamp_seconds > 600
+          ) == 0
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: "The store has no record of {{ $labels.key }}; check the key in the entry for dblock metrics"
       # 0 is none, 1 maintenance, 2 a warning and 3 critical. Hosts of 0.2.3 or older export only
       # the diagnosis, which counts if no newer host reports the key.
       - record: key:dblock_key_severity:max

@@ -4,14 +4,16 @@ use anyhow::Error;
 
 use super::daily_mail::{self, DailyMail};
 use super::destination::{read_existing_file, replace_atomically};
-use super::listing::{FormerKeys, Purpose, RowFilter, last_success, read_overview, read_runs};
+use super::listing::{
+    FormerKeys, Purpose, RowFilter, is_unknown, last_success, read_overview, read_runs,
+};
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
 use crate::exit::Exit;
-use crate::lock::{Ends, Query};
+use crate::lock::{Ends, Key, Query};
 use crate::output;
-use crate::store::StoreError;
+use crate::store::{Feature, StoreError};
 use crate::system::clock;
 use crate::views::metrics::{NamedKey, render, render_outage};
 
@@ -77,6 +79,7 @@ fn collect_metrics(session: &mut Session, args: &MetricsArgs) -> Result<String, 
             session.ask_if_permitted(|store| store.history(&Query::last(key, Ends::All)))?;
         let success = session.ask_if_permitted(|store| last_success(store, key, &overview))?;
         named.push(NamedKey {
+            is_known: is_known(session, key, !last_entries.is_empty())?,
             facts: overview.facts(key),
             last_end: last_entries.last().and_then(|entry| entry.end_time()),
             last_success: success.and_then(|entry| entry.end_time()),
@@ -84,4 +87,26 @@ fn collect_metrics(session: &mut Session, args: &MetricsArgs) -> Result<String, 
         });
     }
     Ok(render(&overview, &named))
+}
+
+/// Returns whether the store has a record of a key, or `None` if it cannot tell: without a history, a
+/// job that has no schedule leaves nothing behind.
+fn is_known(session: &mut Session, key: &Key, has_history: bool) -> Result<Option<bool>, Error> {
+    let has_record = has_history
+        || !is_unknown(session, key)?
+        || !session
+            .ask_if_permitted(|store| store.marks(key))?
+            .is_empty();
+    if has_record {
+        return Ok(Some(true));
+    }
+
+    let settings = session.settings()?;
+    if !settings.history || settings.endpoint.offers().lacks.contains(&Feature::History) {
+        return Ok(None);
+    }
+
+    // An account that may not read the history gets the default, `None`.
+    let last = Query::last(key, Ends::All);
+    session.ask_if_permitted(|store| Ok(Some(!store.history(&last)?.is_empty())))
 }

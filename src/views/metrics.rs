@@ -26,6 +26,8 @@ const LAST_SUCCESS: (&str, &str) = (
 /// A key that the user named. Times are in milliseconds since 1970 UTC.
 pub(crate) struct NamedKey<'a> {
     pub facts: Facts<'a>,
+    /// Whether the store has a record of the key, if it can tell.
+    pub is_known: Option<bool>,
     /// How many attempts gave up since the last grant.
     pub skipped: u64,
     pub last_end: Option<StoreTime>,
@@ -232,6 +234,11 @@ fn total_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
 
 fn named_key_metrics(named: &[NamedKey<'_>]) -> Vec<Metric> {
     vec![
+        (
+            "dblock_key_known",
+            "1 if the store has a record of this key, 0 if it has none, as for a mistyped key.",
+            samples_per_key(named, |key| key.is_known.map(u8::from)),
+        ),
         (
             "dblock_key_waiters",
             "Number of processes waiting for this key.",

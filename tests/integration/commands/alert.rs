@@ -20,6 +20,7 @@ on_every_fleet!(
     ledger_holds_more_keys_than_one_row,
     a_flapping_job_is_one_incident,
     a_retired_job_has_recovered_whatever_its_trouble_was,
+    the_metrics_call_a_key_unknown_only_if_the_store_can_tell,
 );
 
 on_fleets_with_one_clock!(
@@ -290,6 +291,40 @@ fn the_metric_has_the_severity_that_is_reported(fleet: &Fleet) {
     fleet.dblock("block $K --for 20h").code(0);
     fleet.at("01-06 04:00");
     assert_severity(&["trouble critical"], 3);
+}
+
+fn the_metrics_call_a_key_unknown_only_if_the_store_can_tell(fleet: &Fleet) {
+    let known = |suffix: &str| {
+        let metrics = fleet.dblock(&format!("metrics $K{suffix}")).code(0);
+        let mut lines = metrics.text().lines();
+        let sample = lines.find(|line| line.starts_with("dblock_key_known{"))?;
+        Some(sample.ends_with(" 1"))
+    };
+    assert!(fleet.runs(HOURLY));
+    fleet.dblock("run --key $K-plain true").code(0);
+
+    let has_history = fleet.url == fleet.store.url();
+    assert_eq!(known(""), Some(true));
+    assert_eq!(known("-plain"), has_history.then_some(true));
+    assert_eq!(known("-mistyped"), has_history.then_some(false));
+}
+
+#[test]
+fn the_metrics_call_no_key_unknown_on_a_host_that_keeps_no_history() {
+    let fleet = Fleet::embedded();
+    let config = fleet.store.file("config.toml");
+    fs::write(&config, "history = false\n").expect("a file");
+    let dblock = |line| {
+        fleet
+            .shell(line)
+            .env("DBLOCK_CONFIG", &config)
+            .run()
+            .code(0)
+    };
+
+    dblock("dblock run --key $K true");
+    let metrics = dblock("dblock metrics $K");
+    assert!(!metrics.text().contains("dblock_key_known{"), "{metrics:?}");
 }
 
 fn no_miss_is_reported_again_after_gc(fleet: &Fleet) {

@@ -152,3 +152,17 @@ tests:
         exp_alerts:
           - exp_labels: { env: production, key: report, severity: warning }
             exp_annotations: { summary: "report is working again, but missed a due time; see dblock status" }
+
+  - name: a named key is unknown for a day, with a short outage, and another runs in time
+    interval: 1m
+    input_series:
+      - { series: 'dblock_key_known{instance="web-1",key="bakcup"}', values: 0x600 stale _x10 0x900 }
+      - { series: 'dblock_key_known{instance="web-1",key="report"}', values: 0x1400 1x110 }
+    alert_rule_test:
+      - { alertname: DblockKeyUnknown, eval_time: 23h59m }
+      - alertname: DblockKeyUnknown
+        eval_time: 24h
+        exp_alerts:
+          - exp_labels: { key: bakcup, severity: warning }
+            exp_annotations:
+              summary: The store has no record of bakcup; check the key in the entry for dblock metrics
