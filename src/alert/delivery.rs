@@ -1,15 +1,17 @@
 //! The order in which a plan's deliveries and writes happen, and what follows if one of them fails.
 //!
 //! A batch is recorded only after its delivery. So a host that dies or fails in between causes a second
-//! message at worst, and never the loss of one. A failed delivery ends the round, and the next round
-//! plans anew from what is true then.
+//! message at worst, and never the loss of one. A batch that is refused is offered in smaller parts. If
+//! the smallest fails too, the round ends, and the next round plans anew from what is true then.
 
 use std::collections::BTreeSet;
 
 use anyhow::Error;
 
 use super::memory::HostMemory;
-use super::notification::{AlertReport, KeyUpdate, Maintenance, StoreDown, StoreUp};
+use super::notification::{
+    AlertReport, KeyUpdate, Maintenance, StoreDown, StoreUp, count_notified_keys,
+};
 use super::round::{Changes, Round, RoundPlan, StoredLedger};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
@@ -29,6 +31,10 @@ pub(crate) trait Effects {
     }
     /// A report without notifications makes no message.
     fn deliver(&mut self, report: &AlertReport<'_>) -> Result<(), Error>;
+    /// Returns whether a delivery may have failed because its message was too long.
+    fn may_be_too_long(&self, _delivery_error: &Error) -> bool {
+        false
+    }
     fn amend_rows(
         &mut self,
         key: &Key,
@@ -93,7 +99,7 @@ impl Round {
         // If the store fails between two batches, the recipient still gets the rest.
         let mut is_recording = true;
         let room_for_store_up = usize::from(self.down_since.is_some());
-        for batch in io.batches(&changes.updates, room_for_store_up) {
+        for mut batch in io.batches(&changes.updates, room_for_store_up) {
             if is_recording {
                 let written = self.record_delivery_attempt(batch, &mut stored, io);
                 // After a failed write the message is still worth delivering, unless it has `store-up`.
@@ -102,16 +108,26 @@ impl Round {
                 }
             }
 
-            let has_sent = self.deliver(batch, io)?;
+            // After each part, the whole rest is offered. A channel that was only down for a moment
+            // then gets two messages, and not one for each job.
+            loop {
+                let (count, has_sent) = self.deliver_first_part(batch, io)?;
+                let (part, rest) = batch.split_at(count);
 
-            if is_recording
-                && !changes.is_up_to_date
-                && let Err(error) = self.record_delivery(batch, &mut stored, io)
-            {
-                is_recording = false;
-                if has_sent {
-                    io.warn_of_repeated_alerts(&error);
+                if is_recording
+                    && !changes.is_up_to_date
+                    && let Err(error) = self.record_delivery(part, &mut stored, io)
+                {
+                    is_recording = false;
+                    if has_sent {
+                        io.warn_of_repeated_alerts(&error);
+                    }
                 }
+
+                if rest.is_empty() {
+                    break;
+                }
+                batch = rest;
             }
         }
 
@@ -135,6 +151,28 @@ impl Round {
         self.write_pages(&stored.ledger, slots, io)
     }
 
+    /// Halves a batch until the recipient takes it. Returns how many updates were delivered, and whether
+    /// there was anything to send.
+    fn deliver_first_part(
+        &mut self,
+        mut part: &[KeyUpdate],
+        io: &mut impl Effects,
+    ) -> Result<(usize, bool), Error> {
+        loop {
+            let error = match self.deliver(part, io) {
+                Ok(has_sent) => return Ok((part.len(), has_sent)),
+                Err(error) => error,
+            };
+
+            let notified_keys = count_notified_keys(part);
+            if notified_keys <= 1 || !io.may_be_too_long(&error) {
+                return Err(error);
+            }
+            // The updates without a notification come first, so only others are dropped.
+            part = &part[..part.len() - notified_keys / 2];
+        }
+    }
+
     /// Returns whether there was anything to send.
     fn deliver(&mut self, batch: &[KeyUpdate], io: &mut impl Effects) -> Result<bool, Error> {
         let outage = &self.memory.outage;
@@ -156,7 +194,7 @@ impl Round {
             io.set_outage_mark(None);
             self.memory.is_outage_planned = false;
         }
-        Ok(has_ended_outage || batch.iter().any(|update| !update.notifications.is_empty()))
+        Ok(has_ended_outage || count_notified_keys(batch) > 0)
     }
 
     /// Records a delivered batch in the ledger, the host's memory and the records of its jobs.

@@ -12,6 +12,20 @@ pub(crate) enum AlertReport<'a> {
     Changes(Option<StoreUp<'a>>, &'a [KeyUpdate]),
 }
 
+impl AlertReport<'_> {
+    /// Returns whether the report could be split into reports about fewer keys.
+    pub(crate) fn has_several_keys(&self) -> bool {
+        matches!(self, Self::Changes(_, updates) if count_notified_keys(updates) > 1)
+    }
+}
+
+pub(super) fn count_notified_keys(updates: &[KeyUpdate]) -> usize {
+    updates
+        .iter()
+        .filter(|update| !update.notifications.is_empty())
+        .count()
+}
+
 /// This host cannot use the store.
 pub(crate) struct StoreDown {
     pub since: HostTime,

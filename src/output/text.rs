@@ -119,6 +119,23 @@ pub(crate) fn sanitize(text: &str) -> String {
     shown
 }
 
+/// Splits a text at the last boundary of a character within its first `bytes`.
+pub(crate) fn split_within(text: &str, bytes: usize) -> (&str, &str) {
+    (0..=bytes.min(text.len()))
+        .rev()
+        .find_map(|at| text.split_at_checked(at))
+        .unwrap_or(("", text))
+}
+
+/// Cuts a text to this number of bytes, including the mark of the cut.
+pub(crate) fn shortened_to_bytes(text: &str, bytes: usize) -> String {
+    if text.len() <= bytes {
+        return text.to_owned();
+    }
+    let (kept, _) = split_within(text, bytes.saturating_sub('…'.len_utf8()));
+    format!("{kept}…")
+}
+
 /// Returns whether a character is invisible, such as those that change the direction
 /// of text, or unassigned.
 pub(super) fn is_invisible_or_unassigned(c: char) -> bool {

@@ -208,7 +208,8 @@ fn the_alert_layer_and_its_words_are_pure() {
     const DATA: [&str; 6] = ["lock", "records", "schedule", "health", "alert", "views"];
     // Some other phrases of `output/` read the clock.
     const PHRASES: &str = "format_duration format_end_time format_missed_times format_time_with_zone \
-        list_first_names note_suffix rfc3339 sanitize sentences shown_command user_at_host";
+        list_first_names note_suffix rfc3339 sanitize sentences shortened_to_bytes shown_command \
+        split_within user_at_host";
     const TYPES: [&str; 4] = ["clock::Tick", "StoreError", "ConfigError", "output::Screen"];
     const STD: [&str; 4] = ["cmp", "collections", "mem", "time::Duration"];
     let is_within = |path: &str, root: &str, parts: &[&str]| {

@@ -118,6 +118,7 @@ mod output {
 }
 mod commands {
     mod alert;
+    mod alert_channels;
     mod alert_without_writes;
     mod block;
     mod check;

@@ -127,7 +127,7 @@ impl Host {
     /// Ends a round. Returns `None` if the recipient's command has failed.
     fn finish_round<T>(&self, result: Result<T, Error>) -> Result<Option<T>, Error> {
         if let Err(why) = &result
-            && why.is::<Undelivered>()
+            && let Some(why) = why.downcast_ref::<Undelivered>()
         {
             self.recipient.report_failure(why, self.session.console);
             return Ok(None);
@@ -356,8 +356,18 @@ impl Effects for Host {
             self.session.console.info(&"nothing has changed");
             return Ok(());
         };
-        self.recipient
-            .deliver(&message, || renew_lock_if_due(&mut self.lock))
+
+        // As long as a message can have fewer keys, it loses no detail.
+        let renew = &mut || renew_lock_if_due(&mut self.lock);
+        if report.has_several_keys() {
+            self.recipient.deliver(&message, renew)
+        } else {
+            self.recipient.deliver_or_shorten(&message, renew)
+        }
+    }
+
+    fn may_be_too_long(&self, delivery_error: &Error) -> bool {
+        Undelivered::is_refusal(delivery_error)
     }
 
     fn amend_rows(

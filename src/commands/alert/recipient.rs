@@ -21,10 +21,17 @@ use crate::lock::Key;
 use crate::output::{self, Console};
 use crate::records::Ledger;
 use crate::system::clock;
+use crate::system::processes::Ended;
 use crate::views::alert::{Message, split_into_batches};
 
 /// How long `--command` may take.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A command that fails only after this time has probably waited for a service that does not answer.
+const QUICK_FAILURE: Duration = Duration::from_secs(8);
+
+/// The statuses with which curl(1) and timeout(1) report a timeout, however short.
+const TIMEOUT_STATUSES: [u8; 2] = [28, 124];
 
 /// The message has not arrived, so it is not recorded as sent.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +39,23 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Undelivered {
     why: HookError,
     subject: String,
+    took: Duration,
+    /// What the command has printed, if that was held back.
+    printed: String,
+}
+
+impl Undelivered {
+    /// Returns whether the command has failed as it would for a message that is too long. After a
+    /// timeout, the message may well have arrived, and each further try would take as long.
+    pub(super) fn is_refusal(error: &Error) -> bool {
+        let Some(Self { why, took, .. }) = error.downcast_ref() else {
+            return false;
+        };
+        let HookError::Failed(Ended::Exited(status)) = why else {
+            return false;
+        };
+        *took < QUICK_FAILURE && !TIMEOUT_STATUSES.contains(status)
+    }
 }
 
 pub(super) struct Recipient {
@@ -111,17 +135,58 @@ impl Recipient {
             return Ok(output::print_or_fail(message.text_for(stdout_screen()))?);
         };
 
-        self.run_command(command, message, meanwhile)
-            .map_err(|why| {
-                let subject = message.subject.trim_start_matches("dblock: ").to_owned();
-                Undelivered { why, subject }
-            })?;
+        // Under cron, hold back the command's output. A refusal is worth a mail only if no shorter
+        // message arrives either, and only once a day.
+        let held_output = match self.mail {
+            Some(_) => memory_file_with("", MFdFlags::MFD_CLOEXEC).ok(),
+            None => None,
+        };
+        let started = clock::now();
+        let result = self.run_command(command, message, held_output.as_ref(), meanwhile);
+        let printed = held_output.map(read_from_start).unwrap_or_default();
+
+        result.map_err(|why| Undelivered {
+            why,
+            subject: message.subject.trim_start_matches("dblock: ").to_owned(),
+            took: clock::now() - started,
+            printed: printed.clone(),
+        })?;
+        if !printed.is_empty() {
+            output::print_to_stderr(&printed);
+        }
         self.has_delivered = true;
         Ok(())
     }
 
+    /// Like [`Self::deliver`], but after a refusal it says the same more briefly, until a headline is refused.
+    pub(super) fn deliver_or_shorten(
+        &mut self,
+        message: &Message,
+        meanwhile: &mut impl FnMut(),
+    ) -> Result<(), Error> {
+        let refusal = match self.deliver(message, &mut *meanwhile) {
+            Err(error) if Undelivered::is_refusal(&error) => error,
+            result => return result,
+        };
+
+        let shorter = message.shorter_messages();
+        if shorter.is_empty() {
+            return Err(refusal);
+        }
+        shorter
+            .iter()
+            .try_for_each(|message| self.deliver_or_shorten(message, meanwhile))
+    }
+
     /// Reports a failed delivery, unless cron has already mailed that today.
-    pub(super) fn report_failure(&self, why: &Error, console: Console) {
+    pub(super) fn report_failure(&self, why: &Undelivered, console: Console) {
+        let was_mailed = self
+            .mail
+            .as_ref()
+            .is_some_and(|mail| mail.was_sent_today(clock::host_time(), Duration::ZERO));
+        if !was_mailed && !why.printed.is_empty() {
+            output::print_to_stderr(&why.printed);
+        }
         daily_mail::warn_once_a_day(self.mail.as_ref(), console, why);
     }
 
@@ -139,11 +204,12 @@ impl Recipient {
         &self,
         command: &OsStr,
         message: &Message,
+        held_output: Option<&File>,
         meanwhile: impl FnMut(),
     ) -> Result<(), HookError> {
         #[cfg(test)]
         crate::system::simulated::answer!(|host| {
-            let failure = HookError::Failed(crate::system::processes::Ended::Exited(1));
+            let failure = HookError::Failed(Ended::Exited(1));
             let delivered = host.delivered.as_mut().ok_or(failure)?;
             delivered.push(output::pretty_json(message).map_err(io::Error::from)?);
             Ok(())
@@ -158,37 +224,24 @@ impl Recipient {
             ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
         ];
 
-        // If cron has already mailed a failure today, hold back the command's output, and print it
-        // only if the command succeeds.
-        let was_mailed = self
-            .mail
-            .as_ref()
-            .is_some_and(|mail| mail.was_sent_today(clock::host_time(), Duration::ZERO));
-        let held_output = if was_mailed {
-            Some(memory_file_with("", MFdFlags::MFD_CLOEXEC)?)
-        } else {
-            None
-        };
-
         let hook = RunningHook::start_with_streams(
             text.into(),
-            held_output.as_ref(),
+            held_output,
             COMMAND_TIMEOUT,
             command,
             self.hidden,
             &variables,
         )?;
-        hook.wait(meanwhile)?;
-
-        if let Some(mut file) = held_output {
-            let mut printed = Vec::new();
-            file.rewind()
-                .and_then(|()| file.read_to_end(&mut printed))
-                .ok();
-            output::print_to_stderr(&String::from_utf8_lossy(&printed));
-        }
-        Ok(())
+        hook.wait(meanwhile)
     }
+}
+
+fn read_from_start(mut file: File) -> String {
+    let mut bytes = Vec::new();
+    file.rewind()
+        .and_then(|()| file.read_to_end(&mut bytes))
+        .ok();
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 fn memory_file_with(text: &str, flags: MFdFlags) -> io::Result<File> {

@@ -6,9 +6,21 @@ use crate::alert::{Alert, Notification};
 use crate::health::{AlertSeverity, Diagnosis};
 use crate::lock::Key;
 use crate::output::Screen;
-use crate::output::text::{format_time_with_zone, rfc3339, sanitize};
+use crate::output::text::{format_time_with_zone, rfc3339, sanitize, shortened_to_bytes};
 use crate::system::moment::HostTime;
+use crate::views::job_output::excerpt;
 use crate::views::status::{diagnosis_paragraph_with_facts, render_remark};
+
+/// The most bytes of a headline that is sent alone. The longest key takes half of them.
+const HEADLINE_BYTES_MAX: usize = 500;
+
+/// How much the text says about an item. Its fields in the JSON are always whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Detail {
+    Full,
+    WithoutOutput,
+    Headline,
+}
 
 /// The kinds of item, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -24,7 +36,7 @@ pub(super) enum AlertEvent {
 }
 
 /// Scripts rely on its JSON fields.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(super) struct AlertItem {
     pub(super) event: AlertEvent,
     pub(super) severity: AlertSeverity,
@@ -164,7 +176,19 @@ impl AlertItem {
     }
 
     /// Returns its paragraph in the message.
-    pub(super) fn text(&self, screen: Option<Screen>) -> String {
+    pub(super) fn text(&self, detail: Detail, screen: Option<Screen>) -> String {
+        match detail {
+            Detail::Full => self.paragraph(&excerpt(self.output.as_ref()), screen),
+            Detail::WithoutOutput => self.paragraph(&[], screen),
+            Detail::Headline => {
+                let paragraph = self.paragraph(&[], None);
+                let headline = paragraph.lines().next().unwrap_or_default();
+                shortened_to_bytes(headline, HEADLINE_BYTES_MAX) + "\n"
+            }
+        }
+    }
+
+    fn paragraph(&self, quoted: &[String], screen: Option<Screen>) -> String {
         let (Some(key), Some(diagnosis)) = (&self.key, &self.details) else {
             return render_remark(&self.summary, self.next_step.as_deref(), screen);
         };
@@ -173,7 +197,7 @@ impl AlertItem {
             AlertEvent::Reminder => format!("Reminder: {key}"),
             _ => key.to_string(),
         };
-        diagnosis_paragraph_with_facts(&self.facts, &name, diagnosis, self.output.as_ref(), screen)
+        diagnosis_paragraph_with_facts(&self.facts, &name, diagnosis, quoted, screen)
     }
 
     /// Returns a few words for a subject or a list. The sending `host` knows only of its own access to the store.

@@ -6,11 +6,13 @@ use std::cmp::Reverse;
 
 use serde::Serialize;
 
-use self::item::{AlertEvent, AlertItem};
+use self::item::{AlertEvent, AlertItem, Detail};
 use crate::alert::{AlertReport, KeyUpdate, Maintenance, StoreDown, StoreUp};
 use crate::health::AlertSeverity;
 use crate::output::Screen;
-use crate::output::text::{format_time_with_zone, list_first_names, sanitize};
+use crate::output::text::{
+    format_time_with_zone, list_first_names, sanitize, shortened_to_bytes, split_within,
+};
 use crate::system::moment::HostTime;
 
 /// How many items the text describes in full.
@@ -20,6 +22,10 @@ const DESCRIBED_MAX: usize = 20;
 const BATCH_BYTES: usize = 8000;
 /// How many items the subject names.
 const SUBJECT_ITEMS_MAX: usize = 3;
+/// The most bytes in a line. A mail may have 998 (RFC 5322, 2.1.1), and Exim bounces one with more.
+const LINE_BYTES_MAX: usize = 990;
+/// Leaves room in the line for the header's name, or for the error that quotes the subject.
+const SUBJECT_BYTES_MAX: usize = 800;
 
 /// Scripts rely on its JSON fields.
 #[derive(Debug, Serialize)]
@@ -28,6 +34,8 @@ pub(crate) struct Message {
     pub text: String,
     host: String,
     changes: Vec<AlertItem>,
+    #[serde(skip)]
+    detail: Detail,
 }
 
 fn store_up_item(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
@@ -103,17 +111,39 @@ impl Message {
         }
 
         items.sort_by_key(|item| (item.event, Reverse(item.severity)));
-        Some(Self {
+        Some(Self::new(items, host, Detail::Full))
+    }
+
+    fn new(items: Vec<AlertItem>, host: &str, detail: Detail) -> Self {
+        Self {
             subject: subject(&items, host),
-            text: body(&items, host, None),
+            text: body(&items, host, detail, None),
             host: host.to_owned(),
             changes: items,
-        })
+            detail,
+        }
+    }
+
+    /// Returns the messages that say the same more briefly: first one without the jobs' output, and then
+    /// one headline for each change. There are none if this is a headline already.
+    pub(crate) fn shorter_messages(&self) -> Vec<Self> {
+        let without_output = Self::new(self.changes.clone(), &self.host, Detail::WithoutOutput);
+        let headline =
+            |item: &AlertItem| Self::new(vec![item.clone()], &self.host, Detail::Headline);
+
+        let mut shorter = match self.detail {
+            Detail::Full if without_output.text != self.text => vec![without_output],
+            Detail::Full | Detail::WithoutOutput => self.changes.iter().map(headline).collect(),
+            Detail::Headline => Vec::new(),
+        };
+        // A recovery, for example, is nothing but a headline.
+        shorter.retain(|message| message.text != self.text);
+        shorter
     }
 
     /// Returns the text, wrapped if it goes to a terminal.
     pub(crate) fn text_for(&self, screen: Option<Screen>) -> String {
-        body(&self.changes, &self.host, screen)
+        body(&self.changes, &self.host, self.detail, screen)
     }
 }
 
@@ -131,7 +161,10 @@ pub(crate) fn split_into_batches(
 
     for (index, update) in updates.iter().enumerate() {
         let items: Vec<_> = items_of(update, now).collect();
-        let own_bytes: usize = items.iter().map(|item| item.text(None).len() + 1).sum();
+        let own_bytes: usize = items
+            .iter()
+            .map(|item| item.text(Detail::Full, None).len() + 1)
+            .sum();
         let fits = count + items.len() <= DESCRIBED_MAX && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
             batches.push(&updates[first..index]);
@@ -163,15 +196,36 @@ fn subject(items: &[AlertItem], host: &str) -> String {
     if items.len() > SUBJECT_ITEMS_MAX {
         names.push(format!("and {} more", items.len() - SUBJECT_ITEMS_MAX));
     }
-    sanitize(&format!("dblock: {}", names.join(", ")))
+    let subject = sanitize(&format!("dblock: {}", names.join(", ")));
+    shortened_to_bytes(&subject, SUBJECT_BYTES_MAX)
 }
 
 /// Returns a paragraph for each of the first items, and a line for each of the others.
-fn body(items: &[AlertItem], host: &str, screen: Option<Screen>) -> String {
+fn body(items: &[AlertItem], host: &str, detail: Detail, screen: Option<Screen>) -> String {
     let (described, others) = items.split_at(items.len().min(DESCRIBED_MAX));
-    let mut paragraphs: Vec<_> = described.iter().map(|item| item.text(screen)).collect();
+    let mut paragraphs: Vec<_> = described
+        .iter()
+        .map(|item| item.text(detail, screen))
+        .collect();
     if !others.is_empty() {
         paragraphs.push(others.iter().map(|item| item.title(host) + "\n").collect());
     }
-    paragraphs.join("\n")
+
+    let text = paragraphs.join("\n");
+    match screen {
+        Some(_) => text,
+        None => text.lines().map(folded).collect(),
+    }
+}
+
+/// Breaks a line that is too long for a mail, and ends it. The line may be a command to copy, so nothing
+/// is cut off, and a backslash keeps a shell from running the first part alone.
+fn folded(mut line: &str) -> String {
+    let mut text = String::new();
+    while line.len() > LINE_BYTES_MAX {
+        let (part, rest) = split_within(line, LINE_BYTES_MAX - 1);
+        text += &format!("{part}\\\n");
+        line = rest;
+    }
+    text + line + "\n"
 }

@@ -13,6 +13,7 @@ use crate::output::screen::{
 };
 use crate::output::text::{format_with_weekday, to_local_zone, zone_name};
 use crate::output::{format_duration, sanitize};
+use crate::views::job_output::last_lines;
 use crate::views::status::diagnosis_paragraph;
 
 /// Width without a terminal.
@@ -120,13 +121,6 @@ fn render_item(
 fn painted_symbols(glyph: Glyph, count: usize, screen: Option<Screen>) -> String {
     let style = glyph.style();
     style.tone.paint(&style.symbol.repeat(count), screen)
-}
-
-/// Returns the end of a job's output, safe to print.
-pub(super) fn last_lines(output: Option<&String>, count: usize) -> Vec<String> {
-    let lines = output.map_or("", |output| output.trim_end()).lines();
-    let earlier = lines.clone().count().saturating_sub(count);
-    lines.skip(earlier).map(sanitize).collect()
 }
 
 fn omitted_count_line(count: usize, command: &str) -> String {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::chart::{axis_ticks, last_lines};
+use super::chart::axis_ticks;
 use super::failures::Failures;
 use super::list::{cause_text, command_cell, format_holder, reason_or_note};
 use super::timeline::{Bar, BarSource, Glyph, HistoryChart, Lane, median_p95_max};
@@ -16,6 +16,7 @@ use crate::output::screen::shortened;
 use crate::output::text::{format_with_weekday, rfc3339, zone_name};
 use crate::output::{format_duration, sanitize};
 use crate::views::endings::{outcome_label, reason_without_key};
+use crate::views::job_output::last_lines;
 use crate::views::status::headline;
 
 const STYLE: &str = include_str!("page.css");

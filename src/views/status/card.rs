@@ -16,14 +16,12 @@ use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
 use crate::views::endings::{outcome_label, reason_without_key, stop_remark};
+use crate::views::job_output::{LAST_LINES, last_lines};
 
 /// The column in which values start.
 pub(crate) const INDENT: usize = 12;
 
-/// How many lines of a failed job's output leave room for the rest on one screen.
-const LAST_LINES: usize = 10;
-
-/// How many lines of a screen the last line of a job's output may fill below a diagnosis.
+/// How many lines of a screen one line of a job's output may fill below a diagnosis.
 const QUOTE_HEIGHT: usize = 3;
 
 /// Returns the full card. `similar` is the suggestion for a key that was never seen.
@@ -122,25 +120,23 @@ pub(crate) fn diagnosis_paragraph(
     output: Option<&String>,
     screen: Option<Screen>,
 ) -> String {
-    diagnosis_paragraph_with_facts(&[], key, diagnosis, output, screen)
+    diagnosis_paragraph_with_facts(&[], key, diagnosis, &last_lines(output, 1), screen)
 }
 
-/// Like [`diagnosis_paragraph`], with labelled `facts` before the steps.
+/// Like [`diagnosis_paragraph`], with any `quoted` lines, and labelled `facts` before the steps.
 pub(crate) fn diagnosis_paragraph_with_facts(
     facts: &[(&str, String)],
     key: &dyn Display,
     diagnosis: &Diagnosis,
-    output: Option<&String>,
+    quoted: &[String],
     screen: Option<Screen>,
 ) -> String {
     let mut card = Card::new(key, Some(diagnosis), screen);
-    if let Some(output) = output
-        && let Some(line) = output.trim_end().lines().last()
-    {
-        let room = max_width(screen)
-            .saturating_sub(INDENT)
-            .saturating_mul(QUOTE_HEIGHT);
-        card.text += &quote_output_line(&shortened(&sanitize(line), room), INDENT, screen);
+    let room = max_width(screen)
+        .saturating_sub(INDENT)
+        .saturating_mul(QUOTE_HEIGHT);
+    for line in quoted {
+        card.text += &quote_output_line(&shortened(line, room), INDENT, screen);
     }
 
     for (label, value) in facts {
@@ -378,8 +374,8 @@ impl Card {
             self.add_field("", &reason);
         }
 
-        let lines: Vec<_> = output.iter().flat_map(|text| text.lines()).collect();
-        let earlier = lines.len().saturating_sub(LAST_LINES);
+        let lines = last_lines(output, LAST_LINES);
+        let earlier = output.map_or(0, |text| text.trim_end().lines().count()) - lines.len();
         if earlier > 0 {
             let history = facts.suggester.command_for_key("history", facts.key);
             let noun = if earlier == 1 { "line" } else { "lines" };
@@ -388,7 +384,7 @@ impl Card {
                 &format!("{earlier} earlier {noun} not shown; see {history}"),
             );
         }
-        for line in &lines[earlier..] {
+        for line in &lines {
             self.text += &quote_output_line(line, INDENT, self.screen);
         }
     }

@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
+use std::thread;
 
 use serde_json::{Value, json};
 
@@ -41,12 +42,29 @@ impl Service {
         let running = line.start();
         let accepted = || self.0.accept().map_err(|_| running.facts());
         let (stream, _) = wait::until("a request", accepted);
-        let (request, body) = answer(&stream, status);
+        let (request, body) = answer(&stream, status, "ok");
         (running.wait(), request, body)
+    }
+
+    /// Runs a line, and gives the same answer to all its requests.
+    fn refuse(&self, line: Dblock, status: &str, text: &str) -> Output {
+        thread::scope(|scope| {
+            let running = scope.spawn(|| line.run_long());
+            while !running.is_finished() {
+                wait::until("a request or the end", || match self.0.accept() {
+                    Ok((stream, _)) => {
+                        answer(&stream, status, text);
+                        Ok(())
+                    }
+                    Err(error) => wait::check(running.is_finished(), error.to_string()),
+                });
+            }
+            running.join().expect("the line ends")
+        })
     }
 }
 
-fn answer(mut stream: &TcpStream, status: &str) -> (String, Value) {
+fn answer(mut stream: &TcpStream, status: &str, text: &str) -> (String, Value) {
     stream
         .set_read_timeout(Some(wait::LIMIT))
         .expect("a socket");
@@ -59,7 +77,12 @@ fn answer(mut stream: &TcpStream, status: &str) -> (String, Value) {
     let mut body = vec![0; length.map_or(0, |it| it.parse().expect("a number"))];
     reader.read_exact(&mut body).expect("a body");
     assert!(body.is_empty() || head.contains(&"Content-Type: application/json".to_owned()));
-    write!(stream, "HTTP/1.1 {status}\r\nContent-Length: 2\r\n\r\nok").expect("an answer");
+    let length = text.len();
+    write!(
+        stream,
+        "HTTP/1.1 {status}\r\nContent-Length: {length}\r\n\r\n{text}"
+    )
+    .expect("an answer");
     (
         head[0].clone(),
         serde_json::from_slice(&body).unwrap_or_default(),
@@ -109,7 +132,12 @@ fn slack() {
     let (host, slack) = (Host::new(&[]), Service::start());
     let line = host.install("Slack", &slack, "hooks.slack.com");
     host.job("report", "echo '<!channel> & \"all\"'; exit 3");
-    slack.serve(host.call(&line), "500 Oops").0.code(69);
+    for (status, text) in [("500 Oops", ""), ("302 Found", ""), ("200 OK", "<html>")] {
+        let refused = slack.refuse(host.call(&line), status, text);
+        refused
+            .code(69)
+            .says(&[&format!("status {}", &status[..3])]);
+    }
     let (output, request, body) = slack.serve(host.call(&line), "200 OK");
     output.code(0).quiet().stdout("");
     assert_eq!(request, "POST /services/YOUR/WEBHOOK/PATH HTTP/1.1");
@@ -135,7 +163,9 @@ fn pagerduty() {
         body
     };
     host.job("report", r"printf 'C:\\new\n'; exit 3");
-    service.serve(host.call(&line), "429 Later").0.code(69);
+    for status in ["429 Later", "302 Found", "200 OK"] {
+        service.refuse(host.call(&line), status, "").code(69);
+    }
     let trigger = event();
     let payload = &trigger["payload"];
     assert_eq!(
@@ -158,7 +188,7 @@ fn pagerduty() {
     }
     let output = payload["custom_details"]["output"].as_str();
     assert_eq!(output.map(str::trim), Some(r"C:\new"));
-    host.job("report", "true");
+    host.call("dblock run --key report -- true").run().code(0);
     let resolve = event();
     assert_eq!(
         [&resolve["event_action"], &resolve["dedup_key"]],
@@ -175,7 +205,7 @@ fn pagerduty_keeps_no_incident_for_what_has_no_end() {
     host.program("tell", script);
     host.program(
         "curl",
-        r#"while [ "$1" != --data-binary ]; do shift; done; printf '%s\n' "$2""#,
+        r#"while [ "$1" != --data-binary ]; do shift; done; printf '%s\n' "$2" >&2; echo 202"#,
     );
     let change = |event, severity| json!({"event": event, "severity": severity, "key": "k", "summary": event});
     let changes = [
@@ -198,7 +228,7 @@ fn pagerduty_keeps_no_incident_for_what_has_no_end() {
 
     let mut open = BTreeMap::new();
     let mut triggers = 0;
-    for line in sent.text().lines() {
+    for line in sent.stderr_text().lines() {
         let event: Value = serde_json::from_str(line).expect(line);
         let key = event["dedup_key"].as_str().expect(line).to_owned();
         if event["event_action"] == "trigger" {
@@ -324,6 +354,10 @@ fn watcher_is_pinged_unless_the_line_could_not_notify() {
     let (output, request, _) = service.serve(host.call(&line), "200 OK");
     output.code(0).quiet().stdout("");
     assert_eq!(request, "GET /your-uuid HTTP/1.1");
+    for (status, text) in [("200 OK", "OK (not found)"), ("302 Found", "")] {
+        let refused = service.refuse(host.call(&line), status, text);
+        refused.code(1).stdout("ping refused\n");
+    }
     host.job("report", "exit 3");
     host.call(&format!("exec >/dev/full; {line}"))
         .run()

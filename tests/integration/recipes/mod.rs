@@ -687,12 +687,14 @@ fn a_write_that_no_old_holder_can_undo() {
 #[test]
 fn a_ping_for_each_success_and_each_failure() {
     let command = recipe("A ping for each")[0];
-    let ping = "curl -fsS --max-time 5 -o /dev/null https://hc-ping.com/your-check";
+    let ping = "curl -fsS --max-time 5 https://hc-ping.com/your-check";
     // The second start skips the job, even if the service was down for the first.
-    for curl in ["exit 0", "exit 7"] {
+    for curl in ["printf OK", "printf 'OK (not found)'", "exit 7"] {
         let host = Host::new(&["report.sh"]);
         host.program("curl", curl);
-        host.call(command).run().code(0);
+        let first = host.call(command).run().code(0);
+        let has_warned = first.stderr_text().contains("--on-success");
+        assert_eq!(has_warned, curl != "printf OK", "{first:?}");
         host.call(command).run().code(0).quiet();
         assert_eq!(host.calls(), format!("report.sh \n{ping}\n"));
     }

@@ -8,6 +8,7 @@ pub(crate) mod daemon;
 pub(crate) mod database;
 pub(crate) mod dblock;
 pub(crate) mod etcd;
+pub(crate) mod exim;
 pub(crate) mod faketime;
 pub(crate) mod faulty;
 pub(crate) mod fleet;
