@@ -35,6 +35,8 @@ pub(crate) use check::flocks::check_shared_flocks;
 pub(crate) use check::mistakes::find_mistakes;
 pub(crate) use check::review::{check_missing_settings, review};
 pub(crate) use check::settings::advice_on_settings;
+pub(crate) use check::skips::{SkipHazard, find_skip_hazard};
+pub(crate) use check::status::observed::{Observation, ObservedStep, StepShell};
 pub(crate) use host::{CronHost, StoreSetting};
 pub(crate) use judge::doubts::has_dated_release_path;
 pub(crate) use note::{Advice, LineNote};

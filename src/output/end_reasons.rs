@@ -53,6 +53,12 @@ pub(crate) fn explain_cut_short_despite_exit_0(key: &Key) -> String {
     format!("the job under \"{key}\" was told to stop, so it does not count as done")
 }
 
+/// Explains why a script that has ended well is no success.
+pub(crate) fn explain_failed_step(key: &Key, step: &str, status: u8) -> String {
+    let step = without_passwords(step);
+    format!("the job under \"{key}\" failed: its step {step} exited with {status}")
+}
+
 /// Returns a stored reason for a place that shows the key next to it.
 pub(crate) fn without_key(reason: &str, key: &Key) -> String {
     let text = reason

@@ -1,12 +1,18 @@
-//! Quoting for a shell, and finding the end of what is quoted.
+//! Shells: telling dash from the others, quoting, and finding the end of what is quoted.
 
 use std::iter::Peekable;
+use std::path::Path;
 use std::str::CharIndices;
 
 /// How deeply quotes and substitutions may be nested.
 const DEPTH_MAX: usize = 50;
 
 type IndexedChars<'a> = Peekable<CharIndices<'a>>;
+
+/// Returns whether a file is dash, or a link to it, as Debian's `/bin/sh` is.
+pub(crate) fn is_dash(file: &Path) -> bool {
+    file.canonicalize().is_ok_and(|real| real.ends_with("dash"))
+}
 
 /// Quotes a word for a shell, if necessary.
 #[must_use]

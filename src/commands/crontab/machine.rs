@@ -184,10 +184,8 @@ impl CronHost for Machine {
     }
 
     fn is_dash(&self, shell: &str, path: &str) -> bool {
-        let Some(file) = self.locate_script(shell, None, path) else {
-            return false;
-        };
-        fs::canonicalize(file).is_ok_and(|real| real.ends_with("dash"))
+        self.locate_script(shell, None, path)
+            .is_some_and(|file| crate::system::shell::is_dash(&file))
     }
 
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String> {

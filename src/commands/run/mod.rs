@@ -5,6 +5,7 @@ mod delivery;
 mod epilogue;
 mod full_history;
 mod mail;
+mod observer;
 mod outage;
 mod result;
 mod runner;
@@ -12,6 +13,7 @@ mod service;
 mod setup;
 #[cfg(test)]
 pub(super) mod simulated;
+mod skip;
 mod spec;
 
 use std::time::Duration;
@@ -27,6 +29,7 @@ use self::runner::{Runner, job_variables};
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
 use super::claim::ScheduledWait;
+use super::daily_mail::DailyMail;
 use super::nested::enclosing_lease;
 use super::refusal::RefusalKind;
 use super::session::Session;
@@ -114,11 +117,16 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             setup.guard.dismiss();
 
             let start = setup.scheduled_start.as_ref();
+            let skip_mail =
+                DailyMail::for_key("dblock-skip", &claim.key, store, &setup.claimant.host);
             let has_hook_run = outage.has_run_hook_for(&refusal);
             let mut refused =
                 spec.explain_refusal(refusal, start, &obtained.remarks, mail, session);
             if has_hook_run {
                 refused.kind = RefusalKind::ErrorAfterHook;
+            }
+            if let Some(start) = start {
+                skip::protect_rest_of_line(&mut refused, &claim.key, start, &skip_mail, console);
             }
             Ok(epilogue.finish_refused(refused, start, waited, console, Some(&mut setup.events)))
         }

@@ -2,12 +2,13 @@
 
 use nix::libc;
 
+use super::observer::FailedStep;
 use super::spec::RunSpec;
 use crate::commands::daily_mail::{MailRole, REMARK};
 use crate::exit::{Exit, Status};
 use crate::job::outcome::{Outcome, Unstarted};
 use crate::job::supervisor::Supervisor;
-use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit_to_column};
+use crate::lock::{Claimant, Ending, Entry, Grant, Key, Kind, fit_to_column};
 use crate::output::{Console, ErrorMessage, end_reasons};
 use crate::records::Condition;
 use crate::schedule::{JobEndCause, ScheduledStart};
@@ -26,6 +27,8 @@ pub(super) struct RunResult {
     /// The number of the signal with which somebody has stopped the job.
     pub(super) stop_signal: Option<i32>,
     pub(super) end_cause: JobEndCause,
+    /// Whether the status is that of a step, and not of the job's script.
+    is_from_step: bool,
 }
 
 impl RunResult {
@@ -56,6 +59,7 @@ impl RunResult {
             advice: spec.advice(outcome),
             stop_signal,
             end_cause: end_cause(outcome, stop_signal),
+            is_from_step: false,
         };
 
         if result.succeeded && machine.was_cut_short() {
@@ -67,6 +71,21 @@ impl RunResult {
             ));
         }
         result
+    }
+
+    /// Turns the success of a script into the failure that it has hidden.
+    pub(super) fn with_failed_step(self, key: &Key, step: &FailedStep) -> Self {
+        Self {
+            exit: Exit::Code(step.status),
+            succeeded: false,
+            reason: Some(end_reasons::explain_failed_step(
+                key,
+                &step.name,
+                step.status,
+            )),
+            is_from_step: true,
+            ..self
+        }
     }
 
     /// Adds a loss of output. The job could not see that its writes failed, so dblock fails in its
@@ -121,6 +140,7 @@ impl RunResult {
     pub(super) fn print(&self, outcome: &Outcome, role: Option<MailRole>, console: Console) {
         let Some(reason) = &self.reason else { return };
         match (outcome, role) {
+            _ if self.is_from_step => console.warn(reason),
             // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
             (Outcome::Ended(_), _) => console.advise(reason),
             // Only "command not found" gets a hint here: other launch errors state their cause.

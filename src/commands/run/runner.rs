@@ -10,6 +10,7 @@ use nix::unistd::getpgrp;
 use super::delivery::Delivery;
 use super::epilogue::{Epilogue, Hook, HookCall};
 use super::mail::RunMail;
+use super::observer::Observer;
 use super::result::RunResult;
 use super::service::ServiceReporter;
 use super::setup::Setup;
@@ -57,6 +58,8 @@ pub(super) struct Runner<'a> {
     /// Why the guard was asked to name the survivors.
     survivors_to_report: Option<Survivors>,
     delivery: Delivery,
+    /// Exists if the job is a script that hides the status of a step.
+    observer: Option<Observer>,
     /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
     is_history_full: bool,
@@ -91,8 +94,14 @@ impl<'a> Runner<'a> {
             None
         };
 
+        let observer = match &setup.scheduled_start {
+            Some(start) => Observer::new(spec, start.period()),
+            None => None,
+        };
+
         Self {
             service,
+            observer,
             context: spec.context(setup.scheduled_start.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
@@ -202,7 +211,7 @@ impl<'a> Runner<'a> {
             let mut events = Vec::new();
             while let Some(action) = actions.pop_front() {
                 if let Action::Finish(outcome) = action {
-                    let result = RunResult::new(self.spec, &outcome, &machine);
+                    let result = self.job_result(&outcome, &machine);
                     return Ok((outcome, result));
                 }
                 if let Some(event) = self.execute(action, &machine) {
@@ -455,9 +464,10 @@ impl<'a> Runner<'a> {
         }
 
         let scope = self.spec.plan.scope();
+        let arguments = self.observer.as_ref().map(Observer::arguments);
         self.setup
             .guard
-            .start_with_scope(variables, deadline, scope)
+            .start_with_scope(variables, arguments, deadline, scope)
     }
 
     /// Suspends dblock along with the job, until both are continued. If the shell that could
@@ -473,9 +483,18 @@ impl<'a> Runner<'a> {
         Some(Event::Signal(Sig::Cont))
     }
 
+    fn job_result(&mut self, outcome: &Outcome, machine: &Supervisor) -> RunResult {
+        let result = RunResult::new(self.spec, outcome, machine);
+        let failure = self.observer.as_mut().and_then(Observer::first_failure);
+        match failure {
+            Some(step) if result.succeeded => result.with_failed_step(&self.spec.claim.key, &step),
+            _ => result,
+        }
+    }
+
     /// Returns the run's entry for the history, and completes the records that go with it.
     fn history_entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
-        let job_result = RunResult::new(self.spec, outcome, machine);
+        let job_result = self.job_result(outcome, machine);
         if job_result.succeeded {
             // Keep this wait short, because the release must still reach the store before the lease
             // expires.

@@ -9,6 +9,7 @@
 //! | `status/`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
 //! | `host_checks.rs`, `variables.rs` | the advice on a check that may choose the host, and on a variable that cron refuses |
 //! | `scripts.rs` | the scripts and groups around a job, which `status/` and `host_checks.rs` look at |
+//! | `skips.rs` | what the rest of a line does on a host that skips the job |
 //! | `passwords.rs` | the advice on a password that cron would mail |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
@@ -23,5 +24,6 @@ mod preferences;
 pub(super) mod review;
 mod scripts;
 pub(super) mod settings;
+pub(super) mod skips;
 pub(super) mod status;
 mod variables;

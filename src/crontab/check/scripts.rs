@@ -1,6 +1,7 @@
 //! The scripts and groups around a job, from the outermost one inwards.
 
 use crate::crontab::judge::roles::does_work;
+use crate::crontab::read::inline_script::InlineScript;
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, parse_shell_call, parse_steps};
 use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind};
@@ -16,6 +17,8 @@ pub(super) struct Script<'a> {
     depth: usize,
     /// The word before `-c`, or an empty text for the shell of cron.
     pub shell: &'a str,
+    /// The number of `sh -c` around its commands.
+    pub shells: usize,
     pub has_pipefail: bool,
     pub has_errexit: bool,
     /// Whether an `|| true` follows it.
@@ -36,12 +39,42 @@ pub(super) fn find_in_scripts<T>(
 }
 
 impl<'a> Script<'a> {
-    fn find<T>(mut self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
+    /// Returns the whole script of `sh -c`.
+    pub(super) fn from_inline(inline: &InlineScript<'_>, list: &'a [AndOr<'a>]) -> Self {
+        let script = Self {
+            list,
+            has_pipefail: inline.has_pipefail,
+            has_errexit: inline.has_errexit,
+            ..Self::default()
+        };
+        script.with_own_options()
+    }
+
+    /// Adds the options that the script turns on with `set`.
+    fn with_own_options(mut self) -> Self {
         for set in self.steps().filter(|step| step.is_one_of("set")) {
             self.has_errexit |= set.arguments().any(is_errexit_option);
             self.has_pipefail |= set.arguments().any(|word| word == "pipefail");
         }
-        look(self).or_else(|| self.find_inside(look))
+        self
+    }
+
+    fn find<T>(self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
+        let script = self.with_own_options();
+        look(script).or_else(|| script.find_inside(look))
+    }
+
+    /// Returns the script of a list within one of this script's parts.
+    pub(super) fn enter<'b>(self, and_or: &AndOr<'_>, list: &'b [AndOr<'b>]) -> Script<'b>
+    where
+        'a: 'b,
+    {
+        Script {
+            list,
+            depth: self.depth + 1,
+            is_failure_ignored: !self.failure_is_not_ignored(and_or),
+            ..self
+        }
     }
 
     /// Enters only one command of each list, so the time is linear at any nesting.
@@ -51,27 +84,22 @@ impl<'a> Script<'a> {
             return None;
         }
 
-        let inner = Script {
-            depth: self.depth + 1,
-            is_failure_ignored: !self.failure_is_not_ignored(and_or),
-            ..self
-        };
-
         match &command.kind {
-            CommandKind::Group(list) => Script { list, ..inner }.find(look),
+            CommandKind::Group(list) => self.enter(and_or, list).find(look),
             CommandKind::Simple => {
                 let call = parse_shell_call(command.tokens)?;
                 let tokens = shell::tokenize(&call.script.text)?;
+                let list = syntax::parse(&tokens)?;
                 let script = Script {
-                    list: &syntax::parse(&tokens)?,
                     shell: &call.program.text,
+                    shells: self.shells + 1,
                     has_pipefail: call.has_option("pipefail"),
                     has_errexit: call.has_errexit(),
-                    ..inner
+                    ..self.enter(and_or, &list)
                 };
                 script.find(look)
             }
-            CommandKind::Compound => None,
+            CommandKind::Compound(_) => None,
         }
     }
 

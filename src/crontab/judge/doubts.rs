@@ -105,7 +105,7 @@ pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) ->
     if runs_only_after_test(&job.tokens) {
         doubts.push(doubt_about_test(job));
     }
-    if is_task_scheduler(job, &steps) {
+    if has_dispatcher(&steps, is_minutely(job)) {
         doubts.push(Doubt::Dispatcher);
     }
     if let Some(marker) = job.marker {
@@ -195,14 +195,17 @@ fn is_followed_only_by_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
     matches!(steps, [.., before, last] if std::ptr::eq(before, test) && last.is_one_of("true :"))
 }
 
-pub(in crate::crontab) fn is_task_scheduler(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+pub(in crate::crontab) fn is_minutely(job: &JobLine<'_>) -> bool {
+    job.fields.starts_with("* ") || job.fields.starts_with("*/1 ")
+}
+
+pub(in crate::crontab) fn has_dispatcher(steps: &[ShellStep], is_minutely: bool) -> bool {
     // Laravel and Crunz, Magento, Yii, Symfony, TYPO3 and CodeIgniter.
     const TASKS: &str =
         "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";
     // Scripts of these names are dispatchers if they run each minute.
     const SCRIPTS: &str = "cron.php cron.sh scheduler.php";
 
-    let is_minutely = job.fields.starts_with("* ") || job.fields.starts_with("*/1 ");
     steps.iter().flat_map(|step| &step.words).any(|word| {
         is_among(TASKS, &word.text) || (is_minutely && is_among(SCRIPTS, word.file_name()))
     })

@@ -159,12 +159,16 @@ impl<'a> LockedCommand<'a> {
             .or_else(|| self.unprotected_after())?;
         let operator = job.source_text(token);
 
-        // Without pipefail, dblock would take the status of the pipe's last command for the job's.
+        // Only a scheduled job is observed. Any other needs pipefail to keep its status.
         let has_pipe = job
             .tokens
             .iter()
             .any(|token| token.is_operator_in(&["|", "|&"]));
-        let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
+        let shell = if has_pipe && self.option("every").is_none() {
+            "bash -o pipefail"
+        } else {
+            "sh"
+        };
         let mut text = format!(
             "the {operator} is outside the lock, so it takes effect on every host; wrap the whole \
              command in {shell} -c '…' and put that after the --"
@@ -208,7 +212,10 @@ impl<'a> LockedCommand<'a> {
 }
 
 /// Returns whether an operator may act on every host, to judge by the token after it.
-fn is_harmless_on_every_host(operator: &ShellToken, next: Option<&ShellToken>) -> bool {
+pub(in crate::crontab) fn is_harmless_on_every_host(
+    operator: &ShellToken,
+    next: Option<&ShellToken>,
+) -> bool {
     let target = next.map_or("", |token| &*token.text);
     let program = next.map_or("", ShellToken::file_name);
     match &*operator.text {

@@ -5,6 +5,7 @@
 //! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
 //! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
 //! | `shell.rs`, `syntax.rs`, `steps.rs` | the words and operators of a command; its structure; the programs that it starts |
+//! | `inline_script.rs` | the script in the arguments of `sh -c`, if it can be read for certain |
 //! | `redirections.rs` | where a command sends its output |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
@@ -20,6 +21,7 @@ pub(super) mod command;
 pub(super) mod comments;
 pub(super) mod directives;
 pub(super) mod expansion;
+pub(super) mod inline_script;
 pub(super) mod job_line;
 pub(super) mod launch;
 pub(super) mod locked;

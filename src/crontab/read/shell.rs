@@ -78,6 +78,11 @@ impl ShellToken {
     }
 }
 
+/// Returns whether a token is `&>` or `&>>`, which dash reads as `&` and a redirection.
+pub(in crate::crontab) fn redirects_as_in_bash(token: &ShellToken) -> bool {
+    token.kind == TokenKind::Redirection && token.text.starts_with('&')
+}
+
 /// Returns whether a word, whose quotes are gone, has a character with which a substitution begins.
 pub(super) fn may_have_substitution(word: &str) -> bool {
     word.contains(['$', '`', '{'])

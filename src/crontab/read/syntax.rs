@@ -45,8 +45,15 @@ pub(in crate::crontab) enum CommandKind<'t> {
     Simple,
     /// `{ LIST; }` or `( LIST )`
     Group(Vec<AndOr<'t>>),
-    /// `if`, `case` or a loop.
-    Compound,
+    /// `if`, `case` or a loop, with the tokens after each of its `then`, `else` and `do`.
+    Compound(Vec<&'t [ShellToken]>),
+}
+
+impl Pipeline<'_> {
+    /// Returns whether it begins with `!`.
+    pub(in crate::crontab) fn is_negated(&self) -> bool {
+        is_reserved(&self.tokens[0], "!")
+    }
 }
 
 /// Returns where some tokens stand in their text. There must be at least one.
@@ -139,8 +146,7 @@ impl<'t> Parser<'t> {
             self.take_if(|token| is_reserved(token, "}"))?;
             CommandKind::Group(list)
         } else if is_reserved(self.peek()?, COMPOUND_BEGINNINGS) {
-            self.skip_compound()?;
-            CommandKind::Compound
+            CommandKind::Compound(self.skip_compound()?)
         } else {
             CommandKind::Simple
         };
@@ -154,20 +160,33 @@ impl<'t> Parser<'t> {
         Some(Command { tokens, kind })
     }
 
-    /// Goes on to the word that ends the compound command which begins here.
-    fn skip_compound(&mut self) -> Option<()> {
+    /// Goes on to the word that ends the compound command which begins here. Returns its bodies.
+    fn skip_compound(&mut self) -> Option<Vec<&'t [ShellToken]>> {
+        let mut bodies = Vec::new();
+        let mut body_start = None;
         let mut open = 0;
         // A word is reserved only where a command may begin: `echo done` ends no loop.
         let mut expects_command = true;
         loop {
             let token = self.take_if(|_| true)?;
+            if expects_command && open == 1 {
+                if is_reserved(token, "done elif else fi")
+                    && let Some(start) = body_start.take()
+                {
+                    bodies.push(&self.tokens[start..self.at - 1]);
+                }
+                if is_reserved(token, "do else then") {
+                    body_start = Some(self.at);
+                }
+            }
+
             if expects_command && is_reserved(token, COMPOUND_BEGINNINGS) {
                 open += 1;
             } else if expects_command && is_reserved(token, COMPOUND_ENDS) {
                 open -= 1;
             }
             if open == 0 {
-                return Some(());
+                return Some(bodies);
             }
 
             expects_command =
@@ -181,6 +200,6 @@ fn ends_group(token: &ShellToken) -> bool {
 }
 
 /// Returns whether a token is one of these words, without any quotes.
-fn is_reserved(token: &ShellToken, words: &str) -> bool {
+pub(in crate::crontab) fn is_reserved(token: &ShellToken, words: &str) -> bool {
     token.is_word() && token.span.len() == token.text.len() && is_among(words, &token.text)
 }

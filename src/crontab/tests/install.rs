@@ -348,7 +348,7 @@ fn a_skip_that_the_program_writes_itself_gets_no_second_comment() {
 
 #[test]
 fn a_proposed_line_gets_the_remark_on_its_exit_status() {
-    let text = "@daily a | b\n# Puppet Name: import\n0 2 * * * /opt/import 2>&1 | logger\n";
+    let text = "@daily curl u\n# Puppet Name: import\n0 2 * * * /opt/import && curl u\n";
     let table = Table::read(text, None, &FakeHost).expect(text);
 
     let remarks = remarks_on_proposed_lines(&table, &proposals(text), &FakeHost);
@@ -358,7 +358,7 @@ fn a_proposed_line_gets_the_remark_on_its_exit_status() {
     };
     assert_eq!(remark.note.line, 3);
     let entry = remark.entry.as_deref().expect("an entry");
-    assert!(entry.contains(" -o pipefail -c '/opt/import "), "{entry}");
+    assert!(entry.contains("'curl u' -- /opt/import"), "{entry}");
 }
 
 #[test]

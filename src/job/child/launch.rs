@@ -21,7 +21,7 @@ use crate::system::signals::{self, Inherited};
 use crate::system::terminal::Terminal;
 
 /// The command and environment of a job.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct JobSpec {
     /// The command, looked up in `PATH` unless it has a slash.
     pub command: OsString,
@@ -235,7 +235,7 @@ fn explain_start_error(spec: &JobSpec, error: &io::Error) -> StartFault {
             Unstarted::NoProcess,
             format!("cannot start a process for {name}: {error}"),
         ),
-        Some(Errno::ENOENT) => match find_program(spec) {
+        Some(Errno::ENOENT) => match find_program(&spec.command, spec.path.as_deref()) {
             Some(file) => (
                 Unstarted::NotExecutable,
                 format!(
@@ -284,12 +284,13 @@ fn is_assignment(word: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
-fn find_program(spec: &JobSpec) -> Option<PathBuf> {
-    let command = Path::new(&spec.command);
+/// Returns the file that a job with this `PATH` would start for a command.
+pub(crate) fn find_program(command: &OsStr, path: Option<&OsStr>) -> Option<PathBuf> {
+    let command = Path::new(command);
     if command.to_string_lossy().contains('/') {
         return command.exists().then(|| command.to_owned());
     }
-    std::env::split_paths(spec.path.as_ref()?)
+    std::env::split_paths(path?)
         .map(|folder| folder.join(command))
         .find(|file| is_executable(file))
 }

@@ -29,7 +29,9 @@ use nix::unistd::{Pid, getpgid, getpid};
 pub(crate) use self::capture::{CaptureError, capture_script_output};
 pub(super) use self::inner_jobs::{GUARD_NAME, SPARE_NAME};
 pub use self::launch::JobSpec;
-pub(crate) use self::launch::{Helper, output_of, replace, run_to_completion, shell_advice};
+pub(crate) use self::launch::{
+    Helper, find_program, output_of, replace, run_to_completion, shell_advice,
+};
 pub(crate) use self::targets::Targets;
 use crate::job::outcome::StartFault;
 use crate::job::witness::Witness;

@@ -127,18 +127,21 @@ impl Guard {
         set: Vec<(String, String)>,
         deadline: Tick,
     ) -> Result<(), StartFault> {
-        self.start_with_scope(set, deadline, Scope::Group)
+        self.start_with_scope(set, None, deadline, Scope::Group)
     }
 
-    /// Like `start`, for a job that lasts until no process is left in `scope`.
+    /// Like `start`, for a job that lasts until no process is left in `scope`. Any `arguments`
+    /// replace those of its `JobSpec`.
     pub(crate) fn start_with_scope(
         &mut self,
         set: Vec<(String, String)>,
+        arguments: Option<Vec<String>>,
         deadline: Tick,
         scope: Scope,
     ) -> Result<(), StartFault> {
         let order = Order::Start {
             set,
+            arguments,
             deadline: deadline.since_boot(),
             scope,
         };

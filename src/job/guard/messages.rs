@@ -14,6 +14,8 @@ pub(super) enum Order {
     /// in `scope`.
     Start {
         set: Vec<(String, String)>,
+        /// These replace the arguments that the guard was forked with.
+        arguments: Option<Vec<String>>,
         deadline: Duration,
         scope: Scope,
     },

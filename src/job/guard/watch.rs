@@ -91,11 +91,17 @@ fn start_on_order(
         match channel.receive() {
             Ok(Some(Order::Start {
                 set,
+                arguments,
                 deadline,
                 scope,
             })) => {
+                let mut spec = spec.clone();
+                if let Some(arguments) = arguments {
+                    spec.arguments = arguments.into_iter().map(Into::into).collect();
+                }
+
                 let deadline = Tick::from_boot(deadline);
-                match Job::start_with_roster(roster.clone(), spec, &set, deadline) {
+                match Job::start_with_roster(roster.clone(), &spec, &set, deadline) {
                     Ok(job) => {
                         // A later order could come too late: the group may be empty by then.
                         if scope == Scope::Tree {

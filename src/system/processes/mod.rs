@@ -28,7 +28,7 @@ pub use self::signalling::{Scope, await_end, signal};
 pub(super) use self::signalling::{open_pidfd, send_by_pidfd};
 pub(crate) use self::tree::{
     Entry, ProcFault, check_proc, in_other_namespaces, is_alive, is_below, is_reboot_job, members,
-    remaining_members, seems_to_span_namespaces, with_descendants,
+    parent_arguments, remaining_members, seems_to_span_namespaces, with_descendants,
 };
 pub use self::tree::{children, descendants};
 pub use self::waiting::Ended;

@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::sys::signal::killpg;
-use nix::unistd::{Pid, getpgid, getpid};
+use nix::unistd::{Pid, getpgid, getpid, getppid};
 
 use super::waiting::{has_ended, has_no_children};
 
@@ -298,6 +298,15 @@ pub(crate) fn is_reboot_job() -> bool {
         return false;
     };
     child.started.saturating_sub(daemon.started) <= REBOOT_WINDOW_TICKS
+}
+
+/// Returns the command line of this process's parent, or no words if that cannot be read.
+pub(crate) fn parent_arguments() -> Vec<String> {
+    let line = fs::read(format!("/proc/{}/cmdline", getppid())).unwrap_or_default();
+    String::from_utf8_lossy(&line)
+        .split_terminator('\0')
+        .map(str::to_owned)
+        .collect()
 }
 
 fn is_cron(entry: &Entry) -> bool {

@@ -1,7 +1,7 @@
 //! Suggests a replacement for an entry that breaks a rule. Only the simplest form of each mistake
 //! gets a replacement, because there the change has no side effects.
 
-use super::rules::{Rule, redirects_as_in_bash};
+use super::rules::Rule;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::check::scripts::{commands, has_work, starts_one_of};
 use crate::crontab::host::{CronHost, shell_requirement};
@@ -10,7 +10,9 @@ use crate::crontab::read::command::are_plain_words;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::passwords::without_piped_password;
-use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
+use crate::crontab::read::shell::{
+    self, ShellToken, TokenKind, quoted, redirects_as_in_bash, unquoted,
+};
 use crate::crontab::read::steps::{is_among, parse_shell_call, parse_steps};
 use crate::crontab::read::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
 use crate::masking::without_likely_passwords;

@@ -2,16 +2,21 @@
 //!
 //! Cron never looks at the status, so people end their entries in anything. dblock records it as
 //! the job's result. `rules.rs` finds such entries, and `entry.rs` writes what to use instead.
+//! `observed.rs` picks the hidden steps whose status `dblock run` gets all the same, and
+//! `exemptions.rs` says which failures do not count.
 
 mod entry;
+mod exemptions;
+pub(in crate::crontab) mod observed;
 mod rules;
 
 use std::collections::HashSet;
 
-use self::rules::{Rule, broken_rule};
+use self::observed::Observation;
+use self::rules::{Rule, broken_rule_on_requests, hidden_parts};
 use super::scripts;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::is_task_scheduler;
+use crate::crontab::judge::doubts::{has_dispatcher, is_minutely};
 use crate::crontab::note::Advice;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
@@ -64,13 +69,28 @@ fn rule_broken_by_job(
     host: &dyn CronHost,
 ) -> Option<Rule> {
     let only_starts_others = locked.value("leftovers") == Some("leave")
-        || is_task_scheduler(job, &parse_steps(locked.command));
+        || has_dispatcher(&parse_steps(locked.command), is_minutely(job));
     if only_starts_others || job.cut.is_some() {
         return None;
     }
 
+    let is_dash = |shell: &str| host.is_dash(shell, job.path());
+    let is_observed = locked.option("every").is_some() && locked.value("leftovers") != Some("kill");
+    let observation = if is_observed {
+        Observation::plan(&locked.job_words(), is_minutely(job), &is_dash)
+    } else {
+        None
+    };
+
     scripts::find_in_scripts(locked.command, &|script| {
-        broken_rule(script, host.is_dash(script.shell, job.path()))
+        let hiding_rule = match &observation {
+            // A shell that the script starts in turn is not observed.
+            Some(observation) if script.shells == 1 => observation.unobserved,
+            _ => hidden_parts(script, is_dash(script.shell))
+                .first()
+                .map(|part| part.rule),
+        };
+        hiding_rule.or_else(|| broken_rule_on_requests(script))
     })
 }
 

@@ -5,11 +5,12 @@
 use crate::crontab::check::scripts::{Script, commands, has_work, starts_one_of};
 use crate::crontab::judge::requests::values_of_option;
 use crate::crontab::judge::roles::{Role, does_work, is_test, requests_host_role, role_of_step};
-use crate::crontab::read::shell::{ShellToken, TokenKind};
+use crate::crontab::read::shell::{ShellToken, redirects_as_in_bash};
 use crate::crontab::read::steps::{ShellStep, is_among, parse_shell_call, parse_steps};
-use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
+use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// An entry that breaks several rules gets the remark on the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Rule {
     Background,
     Pipe,
@@ -18,15 +19,32 @@ pub(super) enum Rule {
     CurlWithoutFail,
 }
 
-/// Returns the first rule that applies to a script.
-pub(super) fn broken_rule(script: Script<'_>, is_dash: bool) -> Option<Rule> {
-    if runs_in_background(script, is_dash) {
-        Some(Rule::Background)
-    } else if has_pipe_after_job(script) {
-        Some(Rule::Pipe)
-    } else if has_command_after_job(script) {
-        Some(Rule::LaterCommand)
-    } else if ends_in_ping(script) {
+/// Commands that do work, and whose status does not become that of their script.
+pub(super) struct HiddenPart<'a> {
+    pub rule: Rule,
+    pub tokens: &'a [ShellToken],
+}
+
+/// Returns what the first three rules find in a script, in the order of the rules.
+pub(super) fn hidden_parts(script: Script<'_>, is_dash: bool) -> Vec<HiddenPart<'_>> {
+    let found = [
+        (Rule::Background, work_in_background(script, is_dash)),
+        (Rule::Pipe, work_before_pipe(script)),
+        (Rule::LaterCommand, work_before_later_command(script)),
+    ];
+    found
+        .into_iter()
+        .flat_map(|(rule, parts)| {
+            parts
+                .into_iter()
+                .map(move |tokens| HiddenPart { rule, tokens })
+        })
+        .collect()
+}
+
+/// Returns the first of the other two rules that applies to a script.
+pub(super) fn broken_rule_on_requests(script: Script<'_>) -> Option<Rule> {
+    if ends_in_ping(script) {
         Some(Rule::Ping)
     } else if is_curl_without_fail(script) {
         Some(Rule::CurlWithoutFail)
@@ -36,69 +54,75 @@ pub(super) fn broken_rule(script: Script<'_>, is_dash: bool) -> Option<Rule> {
 }
 
 /// `job &`, or `job &>file`, which means the same to dash.
-fn runs_in_background(script: Script<'_>, is_dash: bool) -> bool {
+fn work_in_background(script: Script<'_>, is_dash: bool) -> Vec<&[ShellToken]> {
     if script.steps().any(|step| step.is_one_of("wait")) {
-        return false;
+        return Vec::new();
     }
 
-    script.list.iter().any(|and_or| {
-        let is_detached =
-            and_or.is_in_background || (is_dash && and_or.tokens.iter().any(redirects_as_in_bash));
-        is_detached && has_work(and_or.tokens)
-    })
-}
-
-pub(super) fn redirects_as_in_bash(token: &ShellToken) -> bool {
-    token.kind == TokenKind::Redirection && token.text.starts_with('&')
+    let is_detached = |and_or: &AndOr<'_>| {
+        and_or.is_in_background || (is_dash && and_or.tokens.iter().any(redirects_as_in_bash))
+    };
+    script
+        .list
+        .iter()
+        .filter(|and_or| is_detached(and_or) && has_work(and_or.tokens))
+        .map(|and_or| and_or.tokens)
+        .collect()
 }
 
 /// `job | gzip`, but not a test such as `ps | grep name || job`.
-fn has_pipe_after_job(script: Script<'_>) -> bool {
+fn work_before_pipe(script: Script<'_>) -> Vec<&[ShellToken]> {
     if script.has_pipefail || has_exit_containing(script, "PIPESTATUS") {
-        return false;
+        return Vec::new();
     }
 
-    parts_whose_failure_counts(script).any(|and_or| {
-        let Some((last, earlier)) = and_or.pipelines.split_last() else {
-            return false;
-        };
-        hides_status_of_work(last)
-            || earlier
-                .iter()
-                .any(|pipeline| hides_status_of_work(pipeline) && !ends_in_test(pipeline))
-    })
+    parts_whose_failure_counts(script)
+        .flat_map(|and_or| {
+            let pipelines = and_or.pipelines.iter();
+            pipelines.filter(|pipeline| !is_condition(pipeline, and_or))
+        })
+        .flat_map(|pipeline| pipeline.commands.iter().rev().skip(1))
+        .map(|command| command.tokens)
+        .filter(|tokens| has_work(tokens))
+        .collect()
 }
 
-/// Returns whether a pipeline does work before its last command, whose status alone counts.
-fn hides_status_of_work(pipeline: &Pipeline<'_>) -> bool {
-    pipeline
-        .commands
-        .iter()
-        .rev()
-        .skip(1)
-        .any(|command| has_work(command.tokens))
+/// Returns whether a pipeline ends in a test that decides what runs next.
+pub(super) fn is_condition(pipeline: &Pipeline<'_>, and_or: &AndOr<'_>) -> bool {
+    let is_last = span_of(pipeline.tokens).end == span_of(and_or.tokens).end;
+    !is_last && ends_in_test(pipeline)
 }
 
 /// `job; date`, `job || echo failed`, or a loop.
-fn has_command_after_job(script: Script<'_>) -> bool {
+fn work_before_later_command(script: Script<'_>) -> Vec<&[ShellToken]> {
     let Some(last) = script.list.last() else {
-        return false;
+        return Vec::new();
     };
     if has_exit_containing(script, "$") {
-        return false;
+        return Vec::new();
     }
 
     let rank_of_last = likeliest_role(last);
-    let mut unguarded = parts_whose_failure_counts(script)
+    let unguarded = parts_whose_failure_counts(script)
         .filter(|part| !part.is_in_background && !starts_one_of(part.tokens, "exit false"));
-    unguarded.any(|and_or| {
+
+    let mut parts = Vec::new();
+    for and_or in unguarded {
+        parts.extend(work_before_failure_handler(and_or));
+        if script.has_errexit {
+            continue;
+        }
+
         // In `rm -f old; /opt/job`, the job is the last command.
         let is_followed = !std::ptr::eq(and_or, last)
             && has_work(and_or.tokens)
             && likeliest_role(and_or) >= rank_of_last;
-        has_failure_handler(and_or)
-            || (!script.has_errexit && (is_followed || has_loop_ignoring_failure(and_or)))
-    })
+        if is_followed {
+            parts.push(and_or.tokens);
+        }
+        parts.extend(loops_ignoring_failure(and_or));
+    }
+    parts
 }
 
 /// `job && curl URL`
@@ -170,19 +194,25 @@ fn ends_in_test(pipeline: &Pipeline<'_>) -> bool {
     parse_steps(pipeline.tokens).last().is_some_and(is_test)
 }
 
-/// Returns whether an `||` follows some work.
-fn has_failure_handler(and_or: &AndOr<'_>) -> bool {
-    let from_work = and_or
+/// Returns the pipelines between the first work and the last `||`.
+fn work_before_failure_handler<'a>(and_or: &AndOr<'a>) -> impl Iterator<Item = &'a [ShellToken]> {
+    let last_handler = and_or
         .pipelines
         .iter()
-        .skip_while(|pipeline| !has_work(pipeline.tokens) || ends_in_test(pipeline));
-    from_work.skip(1).any(|pipeline| pipeline.runs_on_failure)
+        .rposition(|pipeline| pipeline.runs_on_failure);
+    and_or.pipelines[..last_handler.unwrap_or(0)]
+        .iter()
+        .skip_while(|pipeline| !has_work(pipeline.tokens) || ends_in_test(pipeline))
+        .map(|pipeline| pipeline.tokens)
 }
 
-/// Returns whether a loop goes on after its work has failed, without an `|| true` that says so.
-fn has_loop_ignoring_failure(and_or: &AndOr<'_>) -> bool {
-    commands(and_or).any(|command| {
-        let is_loop = is_among("for until while", &command.tokens[0].text);
-        is_loop && has_work(command.tokens) && !starts_one_of(command.tokens, "true :")
-    })
+/// Returns the loops that go on after their work has failed, without an `|| true` that says so.
+fn loops_ignoring_failure<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a [ShellToken]> {
+    commands(and_or)
+        .map(|command| command.tokens)
+        .filter(|tokens| is_loop(tokens) && has_work(tokens) && !starts_one_of(tokens, "true :"))
+}
+
+pub(super) fn is_loop(command: &[ShellToken]) -> bool {
+    is_among("for until while", &command[0].text)
 }

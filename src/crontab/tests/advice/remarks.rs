@@ -2,10 +2,17 @@
 
 use super::*;
 
-/// Returns the remark on a command. The comment has host-local jobs converted too.
+/// With this option, a run observes no step.
+const UNOBSERVED: &str = "--leftovers kill";
+
 fn remark(command: &str) -> Option<Advice> {
+    remark_with(UNOBSERVED, command)
+}
+
+/// Returns the remark on a command. The comment has host-local jobs converted too.
+fn remark_with(options: &str, command: &str) -> Option<Advice> {
     let text = format!(
-        "# dblock: --key k\n0 2 * * * {}",
+        "# dblock: --key k {options}\n0 2 * * * {}",
         command.replace("JOB", "/opt/job")
     );
     let text = converted(&text, Some(Format::User)).expect(&text).text;
@@ -28,7 +35,7 @@ fn a_plain_shape_gets_an_entry_that_has_no_remark() {
         cd /srv && JOB && curl u       => --on-success 'curl u' -- /bin/sh -c 'cd /srv && /opt/job'";
     for (command, ending) in cases(table) {
         let entry = remark(&command).and_then(|it| it.entry).expect(&command);
-        assert_eq!(entry, format!("{START}k {ending}"));
+        assert_eq!(entry, format!("{START}k {UNOBSERVED} {ending}"));
         assert_eq!(advice_for(&entry), [], "{entry}");
     }
 }
@@ -92,6 +99,34 @@ fn a_command_that_keeps_or_waives_its_status_gets_none() {
         advice_for(&format!("{START}k --leftovers leave -- sh -c './job &'")),
         []
     );
+}
+
+#[test]
+fn only_steps_that_are_not_observed_get_a_remark() {
+    let table = "
+        JOB &                                =>
+        JOB &>log                            =>
+        set -e; JOB | gzip; date             =>
+        (cd /srv && JOB) | logger            =>
+        JOB || echo failed                   =>
+        rm old; mysqldump a >a               =>
+        for db in a b; do JOB $db; done      =>
+        JOB | grep -v noise | logger         => pipe
+        JOB | gzip; JOB | head -5            => pipe
+        nice sh -c 'JOB | gzip'              => pipe
+        sh -c 'JOB | gzip'; date             => pipe
+        zsh -c 'JOB | gzip'                  => pipe
+        exec JOB | gzip                      => pipe
+        JOB & echo $! >pid                   => background
+        setsid JOB &                         => background
+        JOB || /opt/notify                   => last command
+        case $A in a) JOB;; esac; date       => last command
+        curl -s https://a/cron | logger      => --fail
+        JOB | gzip >a && curl u              => only a ping";
+    for (command, words) in cases(table) {
+        let notes = Vec::from_iter(remark_with("", &command).map(|advice| advice.note));
+        assert_one_note(&notes, words, &command);
+    }
 }
 
 #[test]

@@ -16,8 +16,9 @@ fn undoing_puts_a_ping_back_behind_its_job() {
 fn an_edited_entry_keeps_its_key_if_it_is_undone_and_converted_again() {
     for above in ["", "# dblock: --tries 1\n", "#Ansible: job\n"] {
         let text = converted(&format!("{above}0 2 * * * /opt/job | logger\n"), None);
-        let entry = advice_for(&text.expect(above).text)[0].entry.clone();
-        let edited = format!("{above}{}\n", entry.expect(above));
+        let text = text.expect(above).text;
+        let entry = text.lines().last().expect(above);
+        let edited = format!("{above}{entry}\n").replace("/bin/sh -c", "bash -o pipefail -c");
         let key = |text: &str| {
             let (_, rest) = text.rsplit_once("--key ").expect(text);
             rest.split(' ').next().map(str::to_owned)

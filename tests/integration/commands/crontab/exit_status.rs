@@ -7,9 +7,11 @@ use super::install::{Host, INSTALL, OUTPUT, PREFER, answer};
 use super::{NIGHTLY, crontab};
 use crate::support::fleet::Fleet;
 
-/// Returns the entry that the conversion suggests for a nightly command.
+/// Returns the entry that the conversion suggests for a nightly command. With `--leftovers kill`,
+/// no step is observed.
 fn suggested_entry(command: &str) -> String {
-    let converted = crontab(&[], &format!("{NIGHTLY}{command}\n")).code(0);
+    let text = format!("# dblock: --tries 2 --leftovers kill\n{NIGHTLY}{command}\n");
+    let converted = crontab(&[], &text).code(0);
     let (_, rest) = converted
         .stderr_text()
         .split_once("use this line instead: ")
@@ -63,11 +65,7 @@ fn the_suggested_entry_fails_if_the_job_fails_and_only_then() {
 
 #[test]
 fn the_advice_changes_no_status_and_is_counted_where_it_is_not_shown() {
-    let text = crontab(
-        &["--local"],
-        &format!("{NIGHTLY}/opt/dump | gzip >dump.gz\n"),
-    )
-    .code(0);
+    let text = crontab(&["--local"], &format!("{NIGHTLY}/opt/dump | head >dump\n")).code(0);
     for options in [&["--check"][..], &["--check", "--strict"]] {
         crontab(options, text.text())
             .code(0)
@@ -82,11 +80,7 @@ fn the_advice_changes_no_status_and_is_counted_where_it_is_not_shown() {
 
 #[test]
 fn a_mistake_in_another_line_does_not_make_cron_mail_the_advice() {
-    let text = crontab(
-        &["--local"],
-        &format!("{NIGHTLY}/opt/dump | gzip >dump.gz\n"),
-    )
-    .code(0);
+    let text = crontab(&["--local"], &format!("{NIGHTLY}/opt/dump | head >dump\n")).code(0);
     let text = format!("{}{NIGHTLY}/opt/unlocked\n", text.text());
     crontab(&["--check", "--strict"], &text).code(1).quiet();
     crontab(&["--check", "--strict", "-v"], &text)

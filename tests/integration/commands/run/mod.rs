@@ -1,6 +1,9 @@
 //! `dblock run`: what the job sees, and what everybody else sees meanwhile.
 
+mod hidden_failures;
 mod pipelines;
+mod skips;
+mod wrapped_scripts;
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

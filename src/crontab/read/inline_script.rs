@@ -1,0 +1,125 @@
+//! The script in the arguments of `sh -c`, for the decisions that `dblock run` bases on it.
+//!
+//! A remark of `--check` may rest on a guess, but a change to a run may not. So this accepts only
+//! the options and the syntax that `shell.rs` reads as the shells do.
+
+use super::shell::{self, ShellToken, TokenKind, redirects_as_in_bash};
+use super::steps::is_among;
+
+const SHELLS: &str = "ash bash dash sh";
+
+/// The options that affect neither how a script is parsed, nor whether it may write to a file.
+const KNOWN_FLAGS: &str = "Cacefloux";
+const KNOWN_LONG_OPTIONS: &str = "--login --noprofile --norc --posix";
+const KNOWN_OPTION_NAMES: &str = "allexport errexit noclobber noglob nounset pipefail xtrace";
+
+/// These limits keep the analysis quick, and a wrapped script short enough for one argument.
+const BYTES_MAX: usize = 16 << 10;
+const OPERATORS_MAX: usize = 128;
+
+pub(in crate::crontab) struct InlineScript<'a> {
+    /// The word that names the shell.
+    pub shell: &'a str,
+    /// The script's position among the words.
+    pub position: usize,
+    pub text: &'a str,
+    pub has_errexit: bool,
+    pub has_pipefail: bool,
+}
+
+impl<'a> InlineScript<'a> {
+    /// Finds the script in `SHELL [OPTIONS] -c SCRIPT [ARGUMENTS]`.
+    pub(in crate::crontab) fn find(words: &[&'a str]) -> Option<Self> {
+        let is_applet = file_name(words.first()?) == "busybox";
+        let mut position = usize::from(is_applet);
+        let length: usize = words.iter().map(|word| word.len() + 1).sum();
+        if !is_among(SHELLS, file_name(words.get(position)?)) || length > BYTES_MAX {
+            return None;
+        }
+
+        let mut flags = String::new();
+        let mut names = Vec::new();
+        position += 1;
+        while let Some(option) = words.get(position)?.strip_prefix('-') {
+            if !is_among(KNOWN_LONG_OPTIONS, words[position]) {
+                flags += option;
+                for _ in option.matches('o') {
+                    position += 1;
+                    names.push(*words.get(position)?);
+                }
+            }
+            position += 1;
+        }
+
+        let text = words[position];
+        let knows_all = flags.chars().all(|flag| KNOWN_FLAGS.contains(flag))
+            && names.iter().all(|name| is_among(KNOWN_OPTION_NAMES, name))
+            && !text.starts_with('+');
+        if !knows_all || !flags.contains('c') {
+            return None;
+        }
+
+        Some(Self {
+            shell: words[0],
+            position,
+            text,
+            has_errexit: flags.contains('e') || names.contains(&"errexit"),
+            has_pipefail: names.contains(&"pipefail"),
+        })
+    }
+
+    /// Returns the script's tokens, unless the shell may split it in another way.
+    pub(in crate::crontab) fn tokens(
+        &self,
+        is_dash: &dyn Fn(&str) -> bool,
+    ) -> Option<Vec<ShellToken>> {
+        let text = self.text.trim_end_matches('\n');
+        // Within bash's `$'…'`, a backslash escapes a quote.
+        let has_escaped_quote = text.contains("$'") && text.contains("\\'");
+        if text.contains('\n') || text.contains("$[") || has_escaped_quote {
+            return None;
+        }
+
+        let tokens = shell::tokenize(text)?;
+        let has_here_document = tokens
+            .iter()
+            .any(|token| token.kind == TokenKind::Redirection && token.text == "<<");
+        let has_arithmetic = tokens
+            .iter()
+            .any(|token| token.is_control() && text[token.span.start..].starts_with("(("));
+        let operators = tokens.iter().filter(|token| !token.is_word()).count();
+        if has_here_document || has_arithmetic || operators > OPERATORS_MAX {
+            return None;
+        }
+
+        if tokens.iter().any(redirects_as_in_bash) && is_dash(self.shell) {
+            return Some(tokens.into_iter().flat_map(read_as_in_dash).collect());
+        }
+        Some(tokens)
+    }
+}
+
+fn file_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or_default()
+}
+
+/// Splits `&>` into `&` and `>`.
+fn read_as_in_dash(token: ShellToken) -> Vec<ShellToken> {
+    if !redirects_as_in_bash(&token) {
+        return vec![token];
+    }
+
+    let middle = token.span.start + 1;
+    let ampersand = ShellToken {
+        span: token.span.start..middle,
+        text: "&".to_owned(),
+        kind: TokenKind::Control,
+        descriptor: None,
+    };
+    let redirection = ShellToken {
+        span: middle..token.span.end,
+        text: token.text[1..].to_owned(),
+        ..token
+    };
+    vec![ampersand, redirection]
+}

@@ -1,0 +1,193 @@
+//! A scheduled script fails if one of its steps does, even behind `|`, `;`, `||` or `&`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use crate::support::dblock::Output;
+use crate::support::fleet::{Fleet, NIGHTLY};
+
+pub(super) const SHELLS: [&str; 3] = ["dash", "bash", "busybox ash"];
+
+/// A host that runs scripts at two in the morning, with some programs in its working directory.
+pub(super) struct Host(pub Fleet<'static>);
+
+impl Host {
+    pub(super) fn with_programs(programs: &[(&str, &str)]) -> Self {
+        let fleet = Fleet::embedded();
+        fleet.at("01-05 02:00");
+        for (name, script) in programs {
+            let file = fleet.store.file(name);
+            fs::write(&file, format!("#!/bin/sh\n{script}\n")).expect("a file");
+            fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("a program");
+        }
+        Self(fleet)
+    }
+
+    fn new() -> Self {
+        Self::with_programs(&[
+            ("dump", "[ ! -e broken ] || exit 2; echo rows"),
+            ("bad", "exit 3"),
+            ("big", "exec seq 1000000"),
+            ("big-python", "trap '' PIPE; exec seq 1000000 2>/dev/null"),
+            ("tar", "exit $1"),
+        ])
+    }
+
+    /// Runs a command line, in which `$SCRIPT` is the script.
+    pub(super) fn start(&self, line: &str, script: &str) -> Output {
+        let directory = self.0.store.file("");
+        self.0
+            .shell(&format!("env PATH=\"$HERE:$PATH\" {line}"))
+            .env("HERE", &directory)
+            .env("SCRIPT", script)
+            .cwd(&directory)
+            .run()
+    }
+
+    /// Runs a script under a new key.
+    fn run(&self, options: &str, shell: &str, script: &str) -> Output {
+        let key = fastrand::u64(..);
+        let line = format!("dblock run --key job-{key} {options} -- {shell} -c \"$SCRIPT\"");
+        self.start(&line, script)
+    }
+
+    #[track_caller]
+    fn assert_statuses(&self, scripts: &[&str], expected: i32) {
+        for script in scripts {
+            for shell in SHELLS {
+                let output = self.run(NIGHTLY, shell, script);
+                let status = output.exit_status().code();
+                assert_eq!(status, Some(expected), "{shell}: {script}: {output:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_failed_dump_before_a_pipe_is_reported_under_the_original_command() {
+    let host = Host::new();
+    let script = "dump --password=tulip | gzip >dump.gz";
+    let line =
+        format!("dblock run --key $K {NIGHTLY} --on-failure 'touch told' -- sh -c \"$SCRIPT\"");
+    host.start(&line, script).code(0).quiet();
+    host.0.dblock("status --check").code(0);
+
+    fs::write(host.0.store.file("broken"), "").expect("a file");
+    host.0.at("01-06 02:00");
+    host.start(&line, script)
+        .code(2)
+        .one_line(&["failed: its step dump exited with 2"]);
+
+    assert!(host.0.store.file("told").exists());
+    let status = host.0.at("01-06 04:00").dblock("status --check").fails();
+    assert!(status.text().contains("FAILING"), "{status:?}");
+    let history = host.0.dblock("history --json $K").code(0);
+    for words in ["its step dump exited with 2", "| gzip >dump.gz'"] {
+        assert!(history.text().contains(words), "{history:?}");
+    }
+    for words in ["tulip", "eval"] {
+        assert!(!history.text().contains(words), "{history:?}");
+    }
+}
+
+#[test]
+fn a_hidden_failure_becomes_the_status_of_the_run() {
+    let scripts = [
+        "bad | gzip >archive",
+        "dump | bad | gzip >archive && echo done",
+        "set -e; bad | gzip >archive; date",
+        "set -e; (cd . && bad; dump) 2>&1 | cat",
+        "bad; date",
+        "bad; dump # then the dump",
+        "bad || echo failed with $?",
+        "dump | bad || echo failed",
+        "bad &",
+        "cd . && sleep 0.1 && bad &",
+        "for db in a b; do bad $db | gzip >$db; done",
+        "if [ -d . ]; then bad; fi; date",
+        "./tar 3 | gzip >archive",
+        "bad | gzip >archive\n",
+    ];
+    Host::new().assert_statuses(&scripts, 3);
+}
+
+#[test]
+fn harmless_failures_do_not_count() {
+    let scripts = [
+        "big | sed 1q",
+        "big-python | cat | head -1",
+        "./tar 1 | gzip >archive",
+        "(cd . && ./tar 1) | gzip >archive",
+        "bad | grep absent | wc -l",
+        "grep absent dump | wc -l",
+        "([ -e absent ] && dump) | cat",
+        "rm absent; dump",
+        "bad | gzip >archive || true",
+        "bad || true; dump",
+        "bad || dump",
+        "bad || { sleep 0; dump; }",
+        "bad || [ $? = 3 ]",
+        "bad; [ $? = 3 ]",
+        "! bad; date",
+        "for try in bad dump; do $try && break; done",
+        "set -e; big | head -1; dump | grep absent | wc -l",
+    ];
+    Host::new().assert_statuses(&scripts, 0);
+}
+
+#[test]
+fn the_scripts_own_failure_and_its_descriptors_are_kept() {
+    let host = Host::new();
+    host.assert_statuses(&["bad | cat; exit 7"], 7);
+
+    let script = "exec 9>lock; (flock -n 9 && bad) | cat; cat lock";
+    for shell in SHELLS {
+        host.run(NIGHTLY, shell, script).code(3).stdout("");
+    }
+}
+
+#[test]
+fn the_shell_may_have_options_and_arguments() {
+    let host = Host::new();
+    for shell in ["/bin/sh -eu", "bash --norc -o errexit"] {
+        host.run(NIGHTLY, shell, "bad | cat").code(3);
+    }
+    let line = format!("dblock run --key $K {NIGHTLY} -- sh -ec \"$SCRIPT\" name bad");
+    host.start(&line, "$1 | cat; echo $0 $#")
+        .code(3)
+        .stdout("name 1\n");
+
+    // To dash, this starts a job in the background.
+    host.run(NIGHTLY, "dash", "bad &>log").code(3);
+    for shell in SHELLS {
+        let traced = host.run(NIGHTLY, &format!("{shell} -x"), "bad | cat; bad; date");
+        assert!(!traced.code(3).stderr_text().contains("eval"), "{shell}");
+    }
+}
+
+#[test]
+fn success_exit_applies_to_a_step() {
+    let host = Host::new();
+    let accepting = |status| format!("{NIGHTLY} --success-exit {status}");
+    host.run(&accepting(3), "sh", "bad | cat").code(0).quiet();
+    host.run(&accepting(1), "sh", "bad | cat; exit 1").code(3);
+}
+
+#[test]
+fn other_runs_and_uncertain_scripts_are_left_alone() {
+    let host = Host::new();
+    let leftovers = |mode| format!("{NIGHTLY} --leftovers {mode}");
+    for (options, script) in [
+        ("", "bad | cat"),
+        ("--once", "bad | cat"),
+        (&leftovers("kill"), "bad | cat"),
+        (&leftovers("leave"), "bad | cat"),
+        (NIGHTLY, "bad schedule:run | cat"),
+        (NIGHTLY, "bad | cat\ndate"),
+        (NIGHTLY, "[[ -d . && -e absent ]]; bad | cat"),
+        (NIGHTLY, "((absent)); bad | cat"),
+        (NIGHTLY, "bad & echo $! >pid"),
+    ] {
+        host.run(options, "bash", script).code(0).quiet();
+    }
+}
