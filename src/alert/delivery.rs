@@ -233,6 +233,11 @@ impl Round {
                 records::mark_restarts_notified(rows, &self.recipient, last, now)
             })?;
         }
+        for notice in update.host_notices() {
+            io.amend_rows(key, &|rows, now| {
+                schedule::mark_notice_sent(rows, notice.id, now)
+            })?;
+        }
         if update.has_unnoted_block {
             io.amend_rows(key, &schedule::note_block)?;
         }

@@ -17,6 +17,7 @@
 //! | a job succeeds again after due times without a success | `missed.rs` |
 //! | a long run or another command covers a due time | `unserved.rs` |
 //! | a job with limited tries is started a second time | `restarts.rs` |
+//! | a host has an old crontab or two users, or is lost | `hosts.rs` |
 //! | a restore has removed an open incident from the ledger | `forgotten.rs` |
 //! | the store was restored at another address | `lineage.rs` |
 //! | hosts of earlier versions share the recipient | `legacy.rs` |
@@ -39,6 +40,7 @@ mod condition;
 mod delivery;
 mod flapping;
 mod forgotten;
+mod hosts;
 mod incident;
 mod inhibit;
 mod legacy;

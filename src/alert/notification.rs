@@ -1,6 +1,6 @@
 //! What is sent to a recipient. `views/alert/mod.rs` has the words.
 
-use crate::health::{AlertSeverity, Diagnosis, DiagnosisKind, Success};
+use crate::health::{AlertSeverity, Diagnosis, DiagnosisKind, HostProblem, Success};
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::schedule::ScheduleState;
@@ -82,6 +82,16 @@ pub(crate) enum Notification {
     Restarted { problem: String },
     /// The key may have two jobs. This is sent once, and has no end.
     Suspected { problem: String, step: String },
+    /// A host of this key, and perhaps of others, has a problem. This has no end either.
+    Host(HostNotice),
+}
+
+#[derive(Debug)]
+pub(crate) struct HostNotice {
+    pub problem: HostProblem,
+    /// Identifies the recipient, the host and the kind of problem in a roster.
+    pub(super) id: u32,
+    pub(super) last_sent: Option<StoreTime>,
 }
 
 /// A diagnosis as the recipient gets it.
@@ -146,7 +156,8 @@ impl Notification {
             | Self::Reminder(_)
             | Self::Missed(_)
             | Self::Restarted { .. }
-            | Self::Suspected { .. } => None,
+            | Self::Suspected { .. }
+            | Self::Host(_) => None,
         }
     }
 
@@ -154,7 +165,7 @@ impl Notification {
         match self {
             Self::Trouble(alert) | Self::Reminder(alert) | Self::Missed(alert) => alert.severity,
             Self::Restarted { .. } => AlertSeverity::Warning,
-            Self::Recovered { .. } | Self::Suspected { .. } => AlertSeverity::Info,
+            Self::Recovered { .. } | Self::Suspected { .. } | Self::Host(_) => AlertSeverity::Info,
         }
     }
 }
@@ -180,18 +191,26 @@ pub(crate) struct KeyUpdate {
 }
 
 impl KeyUpdate {
-    /// Suspicions and restarts are recorded as sent in the job's records, and not in the ledger.
+    /// Suspicions, restarts and notices about hosts are recorded as sent in the job's records, and not in the ledger.
     pub(super) fn is_tracked_in_job_records(&self) -> bool {
-        self.has_suspicion() || self.last_restart.is_some()
+        self.has_suspicion() || self.last_restart.is_some() || self.host_notices().next().is_some()
     }
 
     /// Returns whether the job's records show that no other host has sent the
-    /// suspicion or the restart in this update.
+    /// suspicion, the restart or a notice in this update.
     pub(super) fn is_still_unsent(&self, state: &ScheduleState, recipient: &Key) -> bool {
         let suspicion = state.advice().suspicion();
         if self.has_suspicion()
             && !suspicion.is_some_and(|suspicion| suspicion.is_unsent_to(recipient))
         {
+            return false;
+        }
+
+        let was_sent_since = |notice: &HostNotice| {
+            let mut sent = state.sent_notices().iter();
+            sent.any(|(id, at)| *id == notice.id && Some(*at) > notice.last_sent)
+        };
+        if self.host_notices().any(was_sent_since) {
             return false;
         }
 
@@ -202,6 +221,15 @@ impl KeyUpdate {
         restarts
             .iter()
             .any(|restart| restart.due == due && restart.is_unsent_to(recipient))
+    }
+
+    pub(super) fn host_notices(&self) -> impl Iterator<Item = &HostNotice> {
+        self.notifications
+            .iter()
+            .filter_map(|notification| match notification {
+                Notification::Host(notice) => Some(notice),
+                _ => None,
+            })
     }
 
     pub(super) fn has_recovery(&self) -> bool {

@@ -50,7 +50,8 @@ impl Recipient {
                 Notification::Recovered { from, .. } => format!("recovered from {from}"),
                 Notification::Missed(_)
                 | Notification::Restarted { .. }
-                | Notification::Suspected { .. } => "other".to_owned(),
+                | Notification::Suspected { .. }
+                | Notification::Host(_) => "other".to_owned(),
             });
         Vec::from_iter(words).join(", ")
     }

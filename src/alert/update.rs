@@ -8,7 +8,7 @@ use super::incident::Incident;
 use super::memory::{Causes, HostMemory};
 use super::missed::NewGap;
 use super::notification::{KeyUpdate, Notification};
-use super::{legacy, restarts, unserved};
+use super::{hosts, legacy, restarts, unserved};
 use crate::health::{AlertSeverity, Facts, Overview, mismatch};
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
@@ -34,6 +34,7 @@ pub(super) fn updates_for(
     keys.extend(known.keys());
     keys.extend(&forgotten);
 
+    let mut host_notices = hosts::notices_by_key(overview, recipient, now);
     let mut updates = Vec::new();
     for key in keys.into_iter().filter(|key| is_job_key(key)) {
         let facts = overview.facts(key);
@@ -51,6 +52,10 @@ pub(super) fn updates_for(
         unserved::add_notifications(&mut update, facts);
         restarts::add_notifications(&mut update, facts, recipient);
         add_suspicion(&mut update, facts, recipient);
+        let notices = host_notices.remove(key).unwrap_or_default();
+        update
+            .notifications
+            .extend(notices.into_iter().map(Notification::Host));
 
         if update.entry != before || !update.notifications.is_empty() || update.has_unnoted_block {
             updates.push(update);

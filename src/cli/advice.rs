@@ -130,7 +130,8 @@ const INTENTS: &[Intent] = &[
 const TEST_ALERT: &str = "Send a test alert";
 
 /// The commands that do no harm to somebody who has meant another one.
-const HARMLESS_COMMANDS: &str = "status history metrics check doctor config show completions help";
+const HARMLESS_COMMANDS: &str =
+    "status history hosts metrics check doctor config show completions help";
 
 /// Returns the answer to a word that is no command.
 fn advice_on_unknown_command(word: &str) -> Option<String> {

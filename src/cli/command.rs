@@ -4,9 +4,9 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use super::{
     AcquireOptions, AlertArgs, BlockOptions, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
-    CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, InitOptions, KeyOnlyArgs,
-    MetricsArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs, RunOptions, StatusArgs,
-    StoreArgs, WithPattern,
+    CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, HostsArgs, InitOptions,
+    KeyOnlyArgs, MetricsArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs, RunOptions,
+    StatusArgs, StoreArgs, WithPattern,
 };
 use crate::lock::Key;
 
@@ -62,6 +62,13 @@ pub(crate) enum Invocation {
     /// Lists the runs, and the leases taken with 'dblock acquire', in the order in which
     /// they ended: who held the key, for how long, and how it ended.
     History(HistoryArgs),
+    /// Show the hosts that start your jobs, and how they differ
+    ///
+    /// Lists each host with when it was last seen, its version of dblock and its number of jobs. It
+    /// points out an old crontab, a job that lacks a standby, and other differences. With NAME, it
+    /// lists that host's jobs.
+    #[command(display_order = 6)] // It is listed after `history`.
+    Hosts(HostsArgs),
     /// Print metrics for Prometheus
     ///
     /// Prints the number of locks in each state and the number of waiting
@@ -89,6 +96,8 @@ pub(crate) enum Invocation {
     /// whenever its job misses a due time. Retire the key when you remove the job. The next run with
     /// --every starts over. It also clears the alarm of a job that has failed or of a service that is
     /// down, and forgets the success of --once and the number of --order.
+    ///
+    /// With --host, it forgets a host that you have removed, and leaves its jobs as they are.
     Retire(RetireArgs),
     /// Delete expired leases and old history
     ///
@@ -146,6 +155,7 @@ impl Invocation {
             Self::Check(args) => Some(&args.store),
             Self::Status(args) => Some(&args.store),
             Self::History(args) => Some(&args.store),
+            Self::Hosts(args) => Some(&args.store),
             Self::Metrics(args) => Some(&args.store),
             Self::ForceRelease(args) => Some(&args.store),
             Self::Block(args) => Some(&args.rest.block.store),
@@ -184,6 +194,7 @@ impl Invocation {
             }
             Self::Status(_)
             | Self::History(_)
+            | Self::Hosts(_)
             | Self::Metrics(_)
             | Self::Gc(_)
             | Self::Init(_)

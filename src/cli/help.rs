@@ -22,6 +22,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("check", include_str!("../../man/sections/check.txt")),
     ("status", include_str!("../../man/sections/status.txt")),
     ("history", include_str!("../../man/sections/history.txt")),
+    ("hosts", include_str!("../../man/sections/hosts.txt")),
     ("crontab", include_str!("../../man/sections/crontab.txt")),
     ("alert", include_str!("../../man/sections/alert.txt")),
     ("metrics", include_str!("../../man/sections/metrics.txt")),
@@ -47,6 +48,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         &[
             "status",
             "history",
+            "hosts",
             "force-release",
             "block",
             "unblock",

@@ -84,9 +84,13 @@ pub(crate) struct WithPattern<A: Args> {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("key", |key| key.required_unless_present("host")))]
 pub(crate) struct RetireArgs {
     #[command(flatten)]
     pub key: KeyArgs,
+    /// Forget this host instead of a job; with KEY, only as a host of that job
+    #[arg(long, value_name = "NAME")]
+    pub host: Option<String>,
     /// Has no effect: this command never prompts
     #[arg(short, long, hide = true)]
     pub yes: bool,

@@ -48,7 +48,7 @@ pub(crate) use maintenance::{
     CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs, ForceReleaseArgs, GcArgs, KeyArgs,
     KeyOnlyArgs, RetireArgs,
 };
-pub(crate) use report::{HistoryArgs, LanesArg, MetricsArgs, StatusArgs};
+pub(crate) use report::{HistoryArgs, HostsArgs, LanesArg, MetricsArgs, StatusArgs};
 pub(crate) use run::LeftoversArg;
 pub(crate) use run::{
     KillModeArg, OPTIONS_OF_EVERY, RunOptions, TriggerArg, advice_on_missing_every,

@@ -118,6 +118,18 @@ pub(crate) enum LanesArg {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct HostsArgs {
+    /// Show the jobs of this host; its case and domain are optional
+    #[arg(value_name = "NAME")]
+    pub name: Option<String>,
+    /// Print a JSON array
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct MetricsArgs {
     #[command(flatten)]
     pub keys: KeysArgs,

@@ -185,10 +185,12 @@ impl Claim {
             ));
         }
         if let Err(refusal) = &obtained.answer {
+            let mut sighting = None;
             if let Some(skip) = self.skip_to_record(refusal) {
                 events.send_call(Call::Skip(skip));
+                sighting = Call::note_host(&self.key, obtained.scheduled_start.as_ref());
             }
-            events.close_store();
+            events.close_store_after(sighting);
         }
         Ok(obtained)
     }

@@ -6,8 +6,8 @@ use clap::ArgMatches;
 use super::daily_mail::{MailRole, REMARK};
 use super::session::{Session, console_for};
 use super::{
-    alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, init,
-    metrics, resolve, retire, run, status,
+    alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, hosts,
+    init, metrics, resolve, retire, run, status,
 };
 use crate::cli::{self, Invocation, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
@@ -47,6 +47,7 @@ pub(super) fn execute(invocation: &Invocation, session: Session) -> Result<Exit,
         Invocation::Check(args) => check::check(session, args),
         Invocation::Status(args) => status::status(session, args),
         Invocation::History(args) => history::history(session, args),
+        Invocation::Hosts(args) => hosts::hosts(session, args),
         Invocation::Metrics(args) => metrics::metrics(session, args),
         Invocation::ForceRelease(args) => force_release::force_release(session, args),
         Invocation::Block(args) => block::block(session, args),

@@ -16,6 +16,7 @@ mod force_release;
 mod gc;
 mod history;
 mod host;
+mod hosts;
 mod init;
 mod listing;
 mod metrics;

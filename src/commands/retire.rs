@@ -1,4 +1,4 @@
-//! `dblock retire`: stops expecting runs of a job, and ends its trouble.
+//! `dblock retire`: stops expecting runs of a job, and ends its trouble. Or it forgets a host.
 
 use anyhow::Error;
 
@@ -13,10 +13,15 @@ use crate::output;
 use crate::output::sentences::format_missed_times;
 use crate::records::Repeats;
 use crate::records::journal::Missed;
+use crate::schedule::{self, is_name_of};
 use crate::store::Declarations;
 use crate::system::clock;
 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
+    if let Some(host) = &args.host {
+        return retire_host(session, host, args.key.get());
+    }
+
     let key = required_key(&args.key)?;
     let console = session.console;
     let has_marks = !session
@@ -78,6 +83,34 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         ));
     }
     advise_of_run_in_progress(&mut session, key, &declared);
+    Ok(Exit::SUCCESS)
+}
+
+/// Removes a host from the roster of one job, or of all jobs.
+fn retire_host(mut session: Session, name: &str, key: Option<&Key>) -> Result<Exit, Error> {
+    let console = session.console;
+    let mut schedules = session.ask(|store| store.schedules(key))?;
+    schedules.retain(|state| state.hosts().any(|entry| is_name_of(name, &entry.host)));
+    if schedules.is_empty() {
+        console.warn(&format_args!(
+            "nothing to retire: no job has a record of the host \"{name}\"; 'dblock hosts' lists the known ones"
+        ));
+        return Ok(Status::NotHeld.into());
+    }
+
+    for state in &schedules {
+        let rule = |rows: &mut _, now| schedule::forget_host(rows, name, now);
+        session.write_and_confirm(|store, _| store.amend(state.job.key(), rule))?;
+    }
+
+    let text = format_args!(
+        "the host \"{name}\" is forgotten; it will be listed again if it starts a job"
+    );
+    if output::is_interactive() {
+        console.notice(&text);
+    } else {
+        console.info(&text);
+    }
     Ok(Exit::SUCCESS)
 }
 

@@ -323,7 +323,9 @@ fn replica_reads(invocation: &Invocation) -> ReplicaReads {
         Invocation::Metrics(_) | Invocation::Alert(_) | Invocation::Init(_) => {
             ReplicaReads::IfAllHostsAnswer
         }
-        Invocation::Status(_) | Invocation::History(_) => ReplicaReads::EvenInOutage,
+        Invocation::Status(_) | Invocation::History(_) | Invocation::Hosts(_) => {
+            ReplicaReads::EvenInOutage
+        }
         _ => ReplicaReads::Never,
     }
 }

@@ -136,12 +136,10 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 );
                 ("time zone", step)
             } else {
-                let step = MismatchStep {
-                    text:
-                        "to run it once, add --grace 1h; to run it at both times, list both schedules in --every, separated by ';'"
-                            .to_owned(),
-                    suggests_grace: true,
-                };
+                let step = MismatchStep::without_grace(
+                    "update the crontab on the host that has the old time; to run the job at both \
+                     times, list both schedules in --every, separated by ';'",
+                );
                 ("schedule", step)
             };
             let problem = format!(

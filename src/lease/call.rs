@@ -5,10 +5,10 @@ use std::time::Duration;
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
 use crate::records::{Condition, Mark, MarkCheck};
-use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart, Stage};
+use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart, Sighting, Stage};
 use crate::store::queue::QueueStep;
 use crate::store::{
-    Acquired, Backend, Connected, End, Released, Renewed, Revive, RunContext, StoreError,
+    Acquired, Amendment, Backend, Connected, End, Released, Renewed, Revive, RunContext, StoreError,
 };
 use crate::system::clock::Tick;
 
@@ -44,6 +44,8 @@ pub(crate) enum Call {
     KeepOutput(Grant, String),
     /// Add a run's due time and directory to its history entry. A failure is not reported.
     KeepContext(Grant, RunContext),
+    /// Add a start that is over to its job's roster. A failure is not reported.
+    NoteHost(Box<Sighting>),
     /// Count an attempt that gave up.
     Skip(Skip),
     /// Remove what attempts with an unknown outcome may have left.
@@ -73,7 +75,7 @@ pub(crate) enum Reply {
     Released(Result<Released>),
     /// To the same calls, if the store has made the change but its replicas have not confirmed it.
     Unconfirmed(Released, StoreError),
-    /// To [`Call::Record`], [`Call::KeepOutput`] and [`Call::KeepContext`].
+    /// To [`Call::Record`], [`Call::KeepOutput`], [`Call::KeepContext`] and [`Call::NoteHost`].
     Recorded(Result<()>),
     /// To [`Call::Skip`].
     Skipped(Result<()>),
@@ -96,6 +98,11 @@ pub(crate) struct Answer {
 }
 
 impl Call {
+    /// Returns the call that adds a start to its job's roster, if that needs it.
+    pub(crate) fn note_host(key: &Key, start: Option<&ScheduledStart>) -> Option<Self> {
+        Some(Self::NoteHost(Box::new(Sighting::if_needed(key, start?)?)))
+    }
+
     /// Makes the call.
     pub(crate) fn execute(self, store: &mut dyn Backend) -> Reply {
         match self {
@@ -127,6 +134,13 @@ impl Call {
             Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),
             Self::KeepContext(grant, context) => {
                 store.keep_context(&grant, &context).ok();
+                Reply::Recorded(Ok(()))
+            }
+            Self::NoteHost(sighting) => {
+                let rule = |rows: &mut Rows, now| sighting.record(rows, now);
+                store
+                    .amend_for(Amendment::EndOfRun, &sighting.key, rule)
+                    .ok();
                 Reply::Recorded(Ok(()))
             }
             Self::Skip(skip) => Reply::Skipped(store.skip(&skip)),

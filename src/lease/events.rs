@@ -72,6 +72,9 @@ pub(crate) struct Events {
 /// How long to wait for the store thread to disconnect.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 
+/// How long to wait for the last call of a process, which may take a few round trips to a distant store.
+const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(1);
+
 impl Events {
     /// Starts the thread that talks to `store`.
     pub(crate) fn new(store: Box<dyn Backend>) -> io::Result<Self> {
@@ -129,6 +132,17 @@ impl Events {
             self.store = None;
         } else {
             self.close_store_within(DISCONNECT_TIMEOUT);
+        }
+    }
+
+    /// Like [`Events::close_store`], after a last call whose answer does not matter.
+    pub(crate) fn close_store_after(&mut self, last_call: Option<Call>) {
+        match last_call {
+            Some(call) => {
+                self.send_call(call);
+                self.close_store_within(LAST_CALL_TIMEOUT);
+            }
+            None => self.close_store(),
         }
     }
 

@@ -15,6 +15,20 @@ use crate::lock::{Demand, Key, SHARED_SLOTS, TimeLimit};
 #[serde(transparent)]
 pub struct Owner(String);
 
+/// This version of dblock: major, minor and patch.
+pub(crate) const VERSION: [u8; 3] = [
+    version_number(env!("CARGO_PKG_VERSION_MAJOR")),
+    version_number(env!("CARGO_PKG_VERSION_MINOR")),
+    version_number(env!("CARGO_PKG_VERSION_PATCH")),
+];
+
+const fn version_number(digits: &str) -> u8 {
+    match u8::from_str_radix(digits, 10) {
+        Ok(number) => number,
+        Err(_) => u8::MAX,
+    }
+}
+
 /// How many leading bytes of an enclosing lease's owner id are copied into a nested waiter's id.
 const LINK_BYTES: usize = 3;
 
@@ -43,13 +57,8 @@ impl Owner {
     /// three bytes. This records each host's version in every store and in the history without an
     /// extra column.
     pub(crate) fn from_random(mut bytes: [u8; 16]) -> Self {
-        let version = [
-            env!("CARGO_PKG_VERSION_MAJOR"),
-            env!("CARGO_PKG_VERSION_MINOR"),
-            env!("CARGO_PKG_VERSION_PATCH"),
-        ];
         bytes[TIME_LIMIT_INDEX] = 0;
-        bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
+        bytes[13..].copy_from_slice(&VERSION);
 
         let id = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         Self(id.to_string())

@@ -22,7 +22,7 @@ pub use request::{Claimant, Kind};
 
 pub(crate) use answer::{Acquired, End, Released, Renewed, Revive};
 pub(crate) use demand::Demand;
-pub(crate) use grant::{Ttl, to_millis};
+pub(crate) use grant::{Ttl, VERSION, to_millis};
 pub(crate) use history::{Cause, Ending, Ends, HOUR, Query, Skip, Skips, skipped_in_a_row};
 pub(crate) use holder::HolderDisplay;
 pub(crate) use holder::{Phase, foremost};
@@ -36,7 +36,7 @@ pub(crate) use slots::write_order;
 pub(crate) use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT,
-    REPEATS_SLOT, RESOLUTION_SLOT, SERVICE_SLOT, SHARED_SLOT_COUNT, SHARED_SLOTS, VARIANTS_SLOT,
-    is_state_slot, retired_slots,
+    REPEATS_SLOT, RESOLUTION_SLOT, ROSTER_SLOT, SERVICE_SLOT, SHARED_SLOT_COUNT, SHARED_SLOTS,
+    VARIANTS_SLOT, is_state_slot, retired_slots,
 };
 pub(crate) use time_limit::TimeLimit;

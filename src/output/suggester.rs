@@ -37,6 +37,11 @@ impl Suggester {
         self.command(&format!("{command} {option}{key}"))
     }
 
+    /// Returns a command of dblock that takes `--host`.
+    pub(crate) fn command_for_host(self, command: &str, host: &str) -> String {
+        self.command(&format!("{command} --host {}", shell_word(host)))
+    }
+
     /// Returns the command that runs a job under its key, if the job can be printed as it is, and
     /// will still be the right one when it is pasted.
     pub(crate) fn run_command(self, key: &Key, line: &RunLine<'_>) -> Option<String> {

@@ -169,6 +169,11 @@ pub(crate) fn now_in_rfc3339() -> String {
     rfc3339(clock::host_time()).unwrap_or_default()
 }
 
+/// Formats a version of dblock.
+pub(crate) fn format_version([major, minor, patch]: [u8; 3]) -> String {
+    format!("{major}.{minor}.{patch}")
+}
+
 /// Lists the first ten names, and counts the others.
 pub(crate) fn list_first_names(names: &[impl ToString]) -> String {
     const NAMED_MAX: usize = 10;

@@ -9,6 +9,7 @@
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
 //! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
 //! | 59994 | the [`Service`] | JSON across the four text columns |
+//! | 59993 | the [`Roster`](roster::Roster) of hosts | JSON across the four text columns |
 //! | 1000 to 59993 of a recipient's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //! | 1000 to 1999 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
 //!
@@ -32,6 +33,7 @@ pub(crate) mod origins;
 pub(crate) mod repeats;
 mod resolution;
 mod retire;
+pub(crate) mod roster;
 mod run_details;
 mod runs;
 mod schedule_row;

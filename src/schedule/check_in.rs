@@ -31,7 +31,11 @@ impl CheckIn {
         let is_first_call = self.stage == Stage::Arriving && !self.start.admission.has_arrived;
         let is_arriving_or_running =
             is_first_call || decision.token_of_new_run(self.stage).is_some();
-        let answer = state.record_check_in(self.stage, decision, holders);
+        let mut answer = state.record_check_in(self.stage, decision, holders);
+        let began_at = now.store_time() - self.waited;
+        answer.start.admission.unrecorded_at = state
+            .needs_sighting(&answer.start, began_at)
+            .then_some(began_at);
 
         // The first invocation creates the job's schedule, unless the key has an earlier run that
         // still counts, as after `retire`. A new schedule would lack that run's success, and would

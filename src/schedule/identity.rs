@@ -152,7 +152,7 @@ fn without_word(text: &str, word: &str) -> String {
     kept + &text[copied_until..]
 }
 
-fn shortened(text: &str, limit: usize) -> String {
+pub(super) fn shortened(text: &str, limit: usize) -> String {
     match text.char_indices().nth(limit) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `decision/` | which due time an invocation belongs to, whether it runs the job, and when the job is overdue |
 //! | `advice/` | what may be wrong with the job's crontab lines or hosts. It never affects the decision |
+//! | `hosts/` | which hosts start the job, and what is wrong with them. Nor does that affect the decision |
 //!
 //! The files beside them write the records:
 //!
@@ -31,6 +32,7 @@ mod deployment_tests;
 #[cfg(test)]
 mod fixtures;
 mod hangs;
+mod hosts;
 mod identity;
 mod long_runs;
 mod maintenance;
@@ -53,6 +55,7 @@ pub(crate) use decision::progress::{is_too_long, is_usual_duration, may_have_pro
 pub(crate) use decision::skip_reason::SkipReason;
 pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};
 pub(crate) use declaration::{DeclaredJob, Declarer, declare};
+pub(crate) use hosts::{HostFinding, HostTrouble, Sighting, forget_host, mark_notice_sent};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;
 pub(crate) use missed::{MISSED_MAX, MissKind};

@@ -8,6 +8,7 @@ use super::decision::job::ScheduledJob;
 use super::decision::skip_reason::SkipReason;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Now, Row};
+use crate::records::roster::Roster;
 use crate::records::{Coverage, ScheduleRow};
 
 /// The stored state of a scheduled job.
@@ -21,6 +22,9 @@ pub struct ScheduleState {
     pub(super) evidence: Evidence,
     /// The host of the last success, if it would refuse `--grace`.
     pub(crate) old_host: Option<String>,
+    pub(super) roster: Roster,
+    /// The version of dblock on the host of the last success.
+    pub(crate) success_version: Option<[u8; 3]>,
     /// See [`ScheduleRow::fingerprint`].
     pub(crate) fingerprint: u32,
     /// The answer to an invocation that has checked in.
@@ -68,8 +72,11 @@ impl ScheduleState {
 
     /// Decodes the state. The schedule's `row` need not be among the key's `rows` yet.
     pub(super) fn from_records(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
+        let job = ScheduledJob::read(row, rows, now);
         let mut state = Self {
-            job: ScheduledJob::read(row, rows, now),
+            roster: Roster::read(rows, &job.records),
+            success_version: row.last_success_version(),
+            job,
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
             old_host: row.host_without_grace_support().map(str::to_owned),

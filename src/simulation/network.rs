@@ -120,7 +120,7 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
         }
         Call::CheckIn(_) => Reply::CheckedIn(Err(error)),
         Call::CheckMark(_) => Reply::MarkChecked(Err(error)),
-        Call::KeepContext(..) => Reply::Recorded(Ok(())),
+        Call::KeepContext(..) | Call::NoteHost(_) => Reply::Recorded(Ok(())),
         Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
         Call::Wait(..) => Reply::Queued(Err(error)),

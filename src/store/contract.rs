@@ -213,7 +213,7 @@ pub type RuleAnswer = Box<dyn Any + Send>;
 pub enum Amendment<'a> {
     /// The caller acts on the answer, so the rule needs the latest rows and the exact time.
     Decision,
-    /// The rule records the end of a run in its schedule, just before the release.
+    /// The rule records the end of a run or of a start in the key's schedule.
     EndOfRun,
     /// Like `Decision`, but the rule uses only these slots, of the thousands that a ledger may have.
     OfSlots(&'a [u16]),

@@ -6,6 +6,7 @@ pub(crate) mod alert;
 pub(crate) mod check;
 mod endings;
 pub(crate) mod history;
+pub(crate) mod hosts;
 mod job_output;
 mod json;
 pub(crate) mod metrics;

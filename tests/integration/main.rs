@@ -131,6 +131,7 @@ mod commands {
     mod full_history;
     mod history;
     mod hooks;
+    mod hosts;
     mod incidents;
     mod interruptions;
     mod lease;

@@ -109,7 +109,7 @@ impl RowFilter {
             && !self.expired
     }
 
-    pub(super) fn shows(&self, row: &Holder) -> bool {
+    pub(in crate::commands) fn shows(&self, row: &Holder) -> bool {
         self.shows_key(&row.grant.key)
             && self.shows_host(Some(&row.claimant.host))
             && (!self.expired || row.state == State::Expired)

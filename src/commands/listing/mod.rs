@@ -10,7 +10,9 @@ mod text;
 
 pub(super) use self::filter::{Purpose, RowFilter};
 pub(super) use self::former_keys::{FormerKeys, for_each_batch_of_keys, keys_in_use};
-pub(super) use self::reader::{read_overview, read_overview_with_output};
+pub(super) use self::reader::{
+    read_overview, read_overview_with_output, read_overview_without_history,
+};
 pub(super) use self::rows::{for_each_page, for_each_row, schedules, waiters};
 pub(super) use self::runs::{last_success, read_runs};
 pub(super) use self::similar_keys::{

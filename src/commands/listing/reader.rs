@@ -74,6 +74,20 @@ pub(in crate::commands) fn read_overview_with_output(
     Ok(overview)
 }
 
+/// Reads the rows, the schedules, the services and the waiters, and diagnoses nothing.
+pub(in crate::commands) fn read_overview_without_history(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<Overview, Error> {
+    let locks = read_lock_table(session, filter)?;
+    Ok(Overview {
+        now: clock::host_time(),
+        suggester: Suggester::current(),
+        waiters: waiters(session, filter)?,
+        ..locks
+    })
+}
+
 /// Reads the rows, the schedules and the services. A key is judged by all of its rows, even those that are not shown.
 fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let mut rows = Vec::new();

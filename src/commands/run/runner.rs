@@ -155,7 +155,10 @@ impl<'a> Runner<'a> {
         if self.spec.keep_output && !result.succeeded {
             delivery.store_last_lines(grant, console, events);
         }
-        events.close_store();
+        // After a loss the store may be out of reach, and is not worth waiting for.
+        let sighted_start =
+            start.filter(|_| !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)));
+        events.close_store_after(Call::note_host(&grant.key, sighted_start));
         self.setup.guard.dismiss();
         if let Some(service) = self.service {
             service.finish(&outcome, mail.as_ref().map(|mail| &mail.daemon));

@@ -183,6 +183,8 @@ impl RunSpec {
         start.identity = StartIdentity {
             // Hosts whose clocks agree may well start in the same millisecond.
             id: uuid::Uuid::new_v4().as_fields().0.into(),
+            host: who.host.clone(),
+            user: who.user.clone(),
             job: JobIdentity::new(who, &command, schema),
             origin: Some(Origin::new(
                 &who.host,

@@ -13,9 +13,12 @@ use super::session::Session;
 use super::watch::watch;
 use crate::cli::StatusArgs;
 use crate::exit::{Exit, Status};
-use crate::lock::{Claimant, Grant, Query};
+use crate::health::Fleet;
+use crate::lock::Query;
 use crate::output;
+use crate::output::text::format_version;
 use crate::system::clock;
+use crate::system::moment::StoreTime;
 use crate::views::StatusRow;
 use crate::views::status::{Diagnosed, ScheduleJson, ServiceJson};
 
@@ -131,14 +134,15 @@ fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> R
     Ok(all_held)
 }
 
-/// Logs each version of dblock, with the hosts that used it for their latest lease.
+/// Logs each version of dblock, with the hosts that were last seen using it.
 fn log_versions(session: &mut Session, filter: &RowFilter) -> Result<(), Error> {
     let mut latest_by_host = BTreeMap::new();
-    let mut note_lease = |who: Claimant, grant: Grant, acquired_at: Option<i64>| {
-        if let Some(version) = grant.owner.dblock_version() {
-            let lease = (acquired_at, version);
-            let latest = latest_by_host.entry(who.host).or_insert(lease);
-            *latest = lease.max(*latest);
+    let mut note = |host: &str, version: Option<[u8; 3]>, at: Option<StoreTime>| {
+        if let Some(version) = version {
+            let latest = latest_by_host
+                .entry(host.to_owned())
+                .or_insert((at, version));
+            *latest = (at, version).max(*latest);
         }
     };
 
@@ -148,19 +152,35 @@ fn log_versions(session: &mut Session, filter: &RowFilter) -> Result<(), Error> 
         ..Query::default()
     };
     for entry in session.ask_if_permitted(|store| store.history(&recent))? {
-        note_lease(entry.claimant, entry.grant, entry.acquired_at);
+        note(
+            &entry.claimant.host,
+            entry.grant.owner.dblock_version(),
+            entry.grant_time(),
+        );
     }
-    for_each_row(session, filter, |row| {
-        note_lease(row.claimant, row.grant, row.acquired_at)
-    })?;
+    let overview = listing::read_overview_without_history(session, filter)?;
+    for row in overview.rows.iter().filter(|row| filter.shows(row)) {
+        note(
+            &row.claimant.host,
+            row.grant.owner.dblock_version(),
+            row.grant_time(),
+        );
+    }
+    for host in &Fleet::from_overview(&overview).hosts {
+        note(host.name, host.version, Some(host.last_seen));
+    }
 
     let mut hosts_by_version: BTreeMap<[u8; 3], Vec<String>> = BTreeMap::new();
     for (host, (_, version)) in latest_by_host {
         hosts_by_version.entry(version).or_default().push(host);
     }
 
-    for ([major, minor, patch], hosts) in hosts_by_version {
-        let line = format!("version {major}.{minor}.{patch} on {}", hosts.join(", "));
+    for (version, hosts) in hosts_by_version {
+        let line = format!(
+            "version {} on {}",
+            format_version(version),
+            hosts.join(", ")
+        );
         session.console.info(&line);
     }
     Ok(())

@@ -17,10 +17,11 @@ use crate::records::journal::{
 use crate::records::note::ScheduleNote;
 use crate::records::origins::{DoubleStart, RunOrigin, WatchList, WatchedMachine, WatchedStart};
 use crate::records::repeats::{BegunRun, Restart};
+use crate::records::roster::{Roster, RosterEntry, RunLimits, SeenLine};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
 use crate::records::{Coverage, Origin, Origins, Variants};
-use crate::records::{JobIdentity, ScheduleRow, Stamp};
+use crate::records::{JobIdentity, JobRecords, ScheduleRow, Stamp};
 use crate::records::{Repeats, Resolution};
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::{Clock, HostTime, Moment};
@@ -751,5 +752,53 @@ fn resolution_counts_until_the_next_success() {
     assert_eq!(read("web-2"), None);
     let mut written = Rows::from([row(65534, [""; 4])]);
     resolution.write(&mut written, NOW);
+    assert_stored(&written, record);
+}
+
+#[test]
+fn roster_has_ages_in_minutes_and_a_shared_list_of_schedules() {
+    let text = r#"{"revision":0,"at":29985240,"every":["0 2 * * *","1h"],"hosts":[["web-1","deploy",513,[0,3,0],1,0,2880,[[0,2880,1440],[1,60,0]]],["web-2","root",7,[0,3,1],0,1,1440,[[0,1440,1440]]]],"told":[[4026929240,-5]]}"#;
+    let ago = |minutes: i64| time((29_985_240 - minutes) * 60_000);
+    let line = |every: &str, first, last| SeenLine {
+        every: every.into(),
+        first: ago(first),
+        last: ago(last),
+    };
+    let mut roster = Roster::default();
+    roster.entries = vec![
+        RosterEntry {
+            host: "web-1".into(),
+            user: "deploy".into(),
+            machine: 513,
+            version: [0, 3, 0],
+            limits: RunLimits {
+                tries: 1,
+                at_most_once: false,
+            },
+            first_seen: ago(2880),
+            lines: vec![line("0 2 * * *", 2880, 1440), line("1h", 60, 0)],
+        },
+        RosterEntry {
+            host: "web-2".into(),
+            user: "root".into(),
+            machine: 7,
+            version: [0, 3, 1],
+            limits: RunLimits {
+                tries: 0,
+                at_most_once: true,
+            },
+            first_seen: ago(1440),
+            lines: vec![line("0 2 * * *", 1440, 1440)],
+        },
+    ];
+    assert!(roster.add_notice(4_026_929_240, ago(-5), ago(0)));
+
+    let record = row(59993, [text, "", "", ""]);
+    let mut written = Rows::from([row(65534, [""; 4])]);
+    let schedule = ScheduleRow::read(&written).expect("a schedule");
+    let records = JobRecords::read(&schedule, &written, NOW);
+    let stored = Rows::from([row(65534, [""; 4]), record.clone()]);
+    assert_eq!(Roster::read(&stored, &records), roster);
+    roster.write(&mut written, NOW);
     assert_stored(&written, record);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::preference::Preference;
 use crate::records::{JobIdentity, Origin};
-use crate::system::moment::HostTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// What has caused an invocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -56,6 +56,9 @@ pub(crate) struct StartIdentity {
     pub id: i64,
     pub job: JobIdentity,
     pub origin: Option<Origin>,
+    /// The host's full name, and the user who runs dblock.
+    pub host: String,
+    pub user: String,
 }
 
 /// What an invocation learns from the store at its check-ins.
@@ -73,4 +76,6 @@ pub(crate) struct Admission {
     /// Whether this invocation has to report that the due time's run was interrupted and will not
     /// be restarted.
     pub reports_interruption: bool,
+    /// When the invocation began, by the store's clock, if the job's roster needs to learn of it.
+    pub unrecorded_at: Option<StoreTime>,
 }

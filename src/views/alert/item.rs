@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::alert::{Alert, Notification};
-use crate::health::{AlertSeverity, Diagnosis};
+use crate::health::{AlertSeverity, Diagnosis, HostProblem};
 use crate::lock::Key;
 use crate::output::Screen;
 use crate::output::text::{format_time_with_zone, rfc3339, sanitize, shortened_to_bytes};
@@ -55,6 +55,9 @@ pub(super) struct AlertItem {
     /// The diagnosis in full, if the item has one.
     #[serde(skip)]
     details: Option<Diagnosis>,
+    /// The words for a subject, if the item is about a host.
+    #[serde(skip)]
+    host_title: Option<String>,
 }
 
 impl AlertItem {
@@ -77,6 +80,7 @@ impl AlertItem {
             next_due: None,
             facts: Vec::new(),
             details: None,
+            host_title: None,
         }
     }
 
@@ -124,6 +128,7 @@ impl AlertItem {
                     )
                 }
             }
+            Notification::Host(notice) => Self::from_host_problem(&notice.problem),
             Notification::Suspected { problem, step } => Self {
                 key: Some(key.clone()),
                 ..Self::new(
@@ -133,6 +138,23 @@ impl AlertItem {
                     Some(step),
                 )
             },
+        }
+    }
+
+    fn from_host_problem(problem: &HostProblem) -> Self {
+        let key = match problem.keys.as_slice() {
+            [key] => Some(key.clone()),
+            _ => None,
+        };
+        Self {
+            key,
+            host_title: Some(format!("{} {}", problem.host, problem.kind.title())),
+            ..Self::new(
+                AlertEvent::Suspected,
+                AlertSeverity::Info,
+                &problem.summary,
+                Some(&problem.step),
+            )
         }
     }
 
@@ -158,6 +180,7 @@ impl AlertItem {
             next_due: alert.next_due.and_then(rfc3339),
             facts,
             details: Some(diagnosis.clone()),
+            host_title: None,
         }
     }
 
@@ -202,6 +225,10 @@ impl AlertItem {
 
     /// Returns a few words for a subject or a list. The sending `host` knows only of its own access to the store.
     pub(super) fn title(&self, host: &str) -> String {
+        if let Some(title) = &self.host_title {
+            return sanitize(title);
+        }
+
         let what = match (self.event, &self.diagnosis) {
             (AlertEvent::StoreDown, _) => &format!("{host} cannot use the store"),
             (AlertEvent::StoreUp, _) => "the store is back",

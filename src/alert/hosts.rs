@@ -1,0 +1,68 @@
+//! Tells a recipient about the problems of hosts. These notices open no incident, and have no end.
+//!
+//! A notice may be about thousands of jobs. It is recorded in the roster of only one of them, and
+//! looked for in all.
+
+use std::collections::BTreeMap;
+
+use super::incident::REMINDER_INTERVAL;
+use super::notification::HostNotice;
+use crate::health::{HostProblem, HostProblemKind, Overview, host_problems};
+use crate::lock::Key;
+use crate::system::moment::StoreTime;
+
+/// Returns the notices to send, by the key in whose roster each will be recorded.
+pub(super) fn notices_by_key(
+    overview: &Overview,
+    recipient: &Key,
+    now: StoreTime,
+) -> BTreeMap<Key, Vec<HostNotice>> {
+    let mut last_sent: BTreeMap<u32, StoreTime> = BTreeMap::new();
+    for &(id, at) in overview
+        .schedules
+        .iter()
+        .flat_map(|state| state.sent_notices())
+    {
+        let last = last_sent.entry(id).or_insert(at);
+        *last = at.max(*last);
+    }
+
+    let mut notices: BTreeMap<Key, Vec<HostNotice>> = BTreeMap::new();
+    for problem in host_problems(overview) {
+        let id = notice_id(recipient, &problem);
+        let last_sent = last_sent.get(&id).copied();
+        if !is_due(&problem, last_sent, now) {
+            continue;
+        }
+
+        // A notice that cannot be recorded is not sent, because it would be sent again and again.
+        let has_room = |key: &&Key| {
+            overview
+                .schedule_of(key)
+                .is_some_and(|state| state.has_room_for_notice(id))
+        };
+        if let Some(key) = problem.keys.iter().find(has_room) {
+            notices.entry(key.clone()).or_default().push(HostNotice {
+                id,
+                last_sent,
+                problem,
+            });
+        }
+    }
+    notices
+}
+
+fn notice_id(recipient: &Key, problem: &HostProblem) -> u32 {
+    let text = format!("{recipient}\0{}\0{}", problem.kind.name(), problem.host);
+    crc32fast::hash(text.as_bytes())
+}
+
+/// A notice is repeated only if the host has started the job since. So a lost host is reported once,
+/// and the other problems at most once a day until they are fixed.
+fn is_due(problem: &HostProblem, last_sent: Option<StoreTime>, now: StoreTime) -> bool {
+    let Some(last_sent) = last_sent else {
+        return true;
+    };
+    problem.seen_at > last_sent
+        && (problem.kind == HostProblemKind::Lost || now.since(last_sent) >= REMINDER_INTERVAL)
+}

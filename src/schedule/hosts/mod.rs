@@ -1,0 +1,16 @@
+//! The hosts that start a job. None of this affects whether the job runs.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `sighting.rs` | what a start writes into the roster, and whose place it may take |
+//! | `presence.rs` | whether a host or one of its schedules is still in use |
+//! | `findings.rs` | a stale crontab, two users, and a job that has lost its standbys |
+
+mod findings;
+mod presence;
+mod sighting;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use findings::{HostFinding, HostTrouble};
+pub(crate) use sighting::{Sighting, forget_host, mark_notice_sent};

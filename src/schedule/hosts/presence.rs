@@ -1,0 +1,114 @@
+//! Whether a host, or one of its schedules, is still in use. Absence is counted in due times, so
+//! that a monthly job's hosts do not seem to be gone for most of the month.
+
+use std::time::Duration;
+
+use crate::records::roster::{RosterEntry, SeenLine};
+use crate::schedule::decision::calendar::Calendar;
+use crate::schedule::decision::due::{DAY, Every, HOUR};
+use crate::schedule::state::ScheduleState;
+use crate::system::moment::StoreTime;
+
+/// How often a host renews its entry at most. It may have started the job that much later than the
+/// roster says.
+pub(super) const RENEWAL_INTERVAL: Duration = HOUR;
+
+/// A host is forgotten once it has been absent for this long, and for this many due times.
+pub(super) const FORGOTTEN_AFTER: Duration = DAY.saturating_mul(30);
+const FORGOTTEN_AFTER_DUE_TIMES: usize = 3;
+
+/// A start is recorded only when it ends, which may be shortly before the next due time. So one
+/// due time without a sighting means nothing.
+const ABSENT_AFTER_DUE_TIMES: usize = 2;
+
+/// Returns a schedule as the roster names it.
+pub(super) fn name_of(every: &Every) -> String {
+    match every {
+        Every::Calendar(calendar) => calendar.fields().to_owned(),
+        Every::Interval(interval) => humantime::format_duration(*interval).to_string(),
+    }
+}
+
+impl ScheduleState {
+    /// Returns the hosts that start the job, or have done so lately.
+    pub(crate) fn hosts(&self) -> impl Iterator<Item = &RosterEntry> {
+        let entries = self.roster.entries.iter();
+        entries.filter(|entry| !self.is_forgotten(entry))
+    }
+
+    /// Returns whether more hosts may start the job than its roster has room for.
+    pub(crate) fn may_have_more_hosts(&self) -> bool {
+        self.roster.is_full()
+    }
+
+    /// Returns whether a host has stopped starting the job.
+    pub(crate) fn is_absent(&self, entry: &RosterEntry) -> bool {
+        self.has_host_missed(entry, ABSENT_AFTER_DUE_TIMES, self.job.now)
+    }
+
+    /// Returns the schedules that a host had when it was last seen.
+    pub(crate) fn current_lines<'a>(
+        &self,
+        entry: &'a RosterEntry,
+    ) -> impl Iterator<Item = &'a SeenLine> {
+        let lines = entry.lines.iter();
+        lines.filter(|line| !self.is_abandoned(line, entry.last_seen()))
+    }
+
+    /// Returns whether a host that was seen at `seen` had let a due time of this line pass.
+    pub(super) fn is_abandoned(&self, line: &SeenLine, seen: StoreTime) -> bool {
+        self.has_line_missed(line, 1, seen)
+    }
+
+    pub(super) fn is_forgotten(&self, entry: &RosterEntry) -> bool {
+        self.job.now.since(entry.last_seen()) > FORGOTTEN_AFTER
+            && self.has_host_missed(entry, FORGOTTEN_AFTER_DUE_TIMES, self.job.now)
+    }
+
+    /// Returns whether each of a host's schedules has had `count` due times without it before `until`.
+    pub(super) fn has_host_missed(
+        &self,
+        entry: &RosterEntry,
+        count: usize,
+        until: StoreTime,
+    ) -> bool {
+        self.current_lines(entry)
+            .all(|line| self.has_line_missed(line, count, until))
+    }
+
+    pub(super) fn has_line_missed(&self, line: &SeenLine, count: usize, until: StoreTime) -> bool {
+        let mut due = line.last + RENEWAL_INTERVAL;
+        if due >= until {
+            return false;
+        }
+
+        let every = self
+            .parse_line(&line.every)
+            .unwrap_or_else(|| self.job.every());
+        for _ in 0..count {
+            due = every.next_after(due);
+            if due >= until {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns the schedule that the roster names, in the job's time zone. Returns `None` if the name
+    /// was too long to be stored whole.
+    pub(super) fn parse_line(&self, name: &str) -> Option<Every> {
+        let own = self.job.calendar.as_ref();
+        if own.is_some_and(|calendar| calendar.fields() == name) {
+            return Some(self.job.every());
+        }
+        if let Ok(interval) = humantime::parse_duration(name) {
+            return Some(Every::Interval(interval));
+        }
+
+        let calendar: Calendar = name.parse().ok()?;
+        Some(Every::Calendar(match own {
+            Some(own) => calendar.with_default_zone(&own.zone()),
+            None => calendar,
+        }))
+    }
+}

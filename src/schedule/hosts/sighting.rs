@@ -1,0 +1,240 @@
+//! Changes to the roster: a host's start, its retirement, and the notices about it.
+
+use std::time::Duration;
+
+use super::presence::{FORGOTTEN_AFTER, RENEWAL_INTERVAL, name_of};
+use crate::lock::rules::Rows;
+use crate::lock::{Key, Now, VERSION};
+use crate::records::roster::{Roster, RosterEntry, RunLimits, SeenLine, to_whole_minute};
+use crate::schedule::decision::due::{DAY, ScheduledStart};
+use crate::schedule::decision::preference::is_name_of;
+use crate::schedule::identity::shortened;
+use crate::schedule::state::ScheduleState;
+use crate::system::moment::StoreTime;
+
+/// The longest stored names, in characters.
+const HOST_MAX: usize = 64;
+const USER_MAX: usize = 32;
+const EVERY_MAX: usize = 80;
+
+/// The most schedules of one host.
+const LINES_MAX: usize = 4;
+
+/// How long a host that has come back at least once keeps its place in a full roster.
+const PLACE_KEPT_FOR: Duration = DAY.saturating_mul(2);
+
+/// A host's start of a job, as the roster records it. It is written once the start is over, so
+/// that it can neither delay nor fail the job.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Sighting {
+    pub key: Key,
+    /// The entry that the host gets if it is new.
+    entry: RosterEntry,
+}
+
+impl Sighting {
+    /// Returns the sighting of a start whose check-in has found the roster out of date.
+    pub(crate) fn if_needed(key: &Key, start: &ScheduledStart) -> Option<Self> {
+        Some(Self::new(key, start, start.admission.unrecorded_at?))
+    }
+
+    fn new(key: &Key, start: &ScheduledStart, at: StoreTime) -> Self {
+        let at = to_whole_minute(at);
+        let identity = &start.identity;
+        let machine = identity.origin.map_or(0, |origin| origin.machine);
+
+        let entry = RosterEntry {
+            host: shortened(&identity.host, HOST_MAX),
+            user: shortened(&identity.user, USER_MAX),
+            machine: u16::try_from(machine >> 16).unwrap_or_default(),
+            version: VERSION,
+            limits: RunLimits {
+                tries: start.policy.tries.unwrap_or_default(),
+                at_most_once: start.policy.at_most_once,
+            },
+            first_seen: at,
+            lines: vec![SeenLine {
+                every: shortened(&name_of(&start.every), EVERY_MAX),
+                first: at,
+                last: at,
+            }],
+        };
+        Self {
+            key: key.clone(),
+            entry,
+        }
+    }
+
+    /// Records the start, unless the job has been retired meanwhile.
+    pub(crate) fn record(&self, rows: &mut Rows, now: Now) {
+        if let Some(state) = ScheduleState::from_rows(rows, now)
+            && let Some(roster) = state.roster_with(&self.entry)
+        {
+            roster.write(rows, now);
+        }
+    }
+}
+
+impl ScheduleState {
+    /// Returns whether a start that began at `at` would change the roster. A person's does not.
+    pub(in crate::schedule) fn needs_sighting(
+        &self,
+        start: &ScheduledStart,
+        at: StoreTime,
+    ) -> bool {
+        let is_recorded = !start.trigger.is_manual() && !start.identity.host.is_empty();
+        is_recorded && {
+            let sighting = Sighting::new(self.job.key(), start, at);
+            self.roster_with(&sighting.entry).is_some()
+        }
+    }
+
+    /// Returns the roster after a sighting, or `None` if it stays as it is.
+    fn roster_with(&self, seen: &RosterEntry) -> Option<Roster> {
+        let is_own = |entry: &RosterEntry| entry.host == seen.host && entry.user == seen.user;
+        let known = self.hosts().find(|entry| is_own(entry));
+        if known.is_some_and(|known| is_fresh(known, seen.last_seen())) {
+            return None;
+        }
+
+        let mut roster = self.roster.clone();
+        roster
+            .entries
+            .retain(|entry| !is_own(entry) && !self.is_forgotten(entry));
+
+        let Some(known) = known else {
+            roster.entries.push(seen.clone());
+            return self.make_room_for_newcomer(roster);
+        };
+        roster.entries.push(self.renewed(known, seen));
+        Some(shrunk_to_fit(roster))
+    }
+
+    fn renewed(&self, known: &RosterEntry, seen: &RosterEntry) -> RosterEntry {
+        let mut lines = known.lines.clone();
+        for mut line in seen.lines.iter().cloned() {
+            // A host that goes back to a former schedule has moved the job again.
+            if let Some(earlier) = known.line(&line.every)
+                && !self.is_abandoned(earlier, known.last_seen())
+            {
+                line.first = earlier.first.min(line.first);
+            }
+            lines.retain(|other| other.every != line.every);
+            lines.push(line);
+        }
+        lines.drain(..lines.len().saturating_sub(LINES_MAX));
+
+        RosterEntry {
+            first_seen: known.first_seen.min(seen.first_seen),
+            lines,
+            ..seen.clone()
+        }
+    }
+
+    /// Removes entries until the last one fits. Returns `None` if too few of them may go, so that
+    /// the hosts of a large fleet do not keep replacing each other.
+    fn make_room_for_newcomer(&self, mut roster: Roster) -> Option<Roster> {
+        while !roster.fits() {
+            let (newcomer, others) = roster.entries.split_last()?;
+            let is_unusual = !others.iter().any(|other| is_alike(other, newcomer));
+            let has_twin = |entry: &RosterEntry| {
+                others.iter().filter(|other| is_alike(other, entry)).count() > 1
+            };
+
+            let (place, _) = others
+                .iter()
+                .enumerate()
+                .filter(|(_, entry)| {
+                    self.has_lost_its_place(entry) || (is_unusual && has_twin(entry))
+                })
+                .min_by_key(|(_, entry)| entry.last_seen())?;
+            roster.entries.remove(place);
+        }
+        Some(roster)
+    }
+
+    fn has_lost_its_place(&self, entry: &RosterEntry) -> bool {
+        // A Pod gets a new name for each run.
+        let was_seen_once = entry.first_seen == entry.last_seen();
+        let is_long_gone = self.job.now.since(entry.last_seen()) > PLACE_KEPT_FOR;
+        (was_seen_once || is_long_gone) && self.is_absent(entry)
+    }
+}
+
+/// Returns whether an entry needs no renewal at `now`. One from the far future does, because the
+/// store's clock has been set back.
+fn is_fresh(entry: &RosterEntry, now: StoreTime) -> bool {
+    let last = entry.last_seen();
+    now.since(last) < RENEWAL_INTERVAL && last.since(now) < FORGOTTEN_AFTER
+}
+
+/// Returns whether two hosts last started the job in the same way.
+fn is_alike(one: &RosterEntry, other: &RosterEntry) -> bool {
+    let has_common_line = one
+        .lines
+        .last()
+        .is_some_and(|line| other.line(&line.every).is_some());
+    has_common_line
+        && one.user == other.user
+        && one.version == other.version
+        && one.limits == other.limits
+}
+
+/// Drops the oldest schedules that hosts have beside their latest, and then the oldest hosts.
+fn shrunk_to_fit(mut roster: Roster) -> Roster {
+    while !roster.fits() {
+        let with_oldest_line = roster
+            .entries
+            .iter_mut()
+            .filter(|entry| entry.lines.len() > 1)
+            .min_by_key(|entry| entry.lines.first().map(|line| line.last));
+        match with_oldest_line {
+            Some(entry) => drop(entry.lines.remove(0)),
+            // The entries are in the order of their last writes.
+            None => drop(roster.entries.remove(0)),
+        }
+    }
+    roster
+}
+
+/// Removes a host from a key's roster. Its next start brings it back.
+pub(crate) fn forget_host(rows: &mut Rows, name: &str, now: Now) {
+    if let Some(ScheduleState { mut roster, .. }) = ScheduleState::from_rows(rows, now) {
+        let count = roster.entries.len();
+        roster
+            .entries
+            .retain(|entry| !is_name_of(name, &entry.host));
+        if roster.entries.len() < count {
+            roster.write(rows, now);
+        }
+    }
+}
+
+/// Records that `dblock alert` has sent a notice about one of the key's hosts.
+pub(crate) fn mark_notice_sent(rows: &mut Rows, id: u32, now: Now) {
+    if let Some(roster) =
+        ScheduleState::from_rows(rows, now).and_then(|state| state.with_notice(id))
+    {
+        roster.write(rows, now);
+    }
+}
+
+impl ScheduleState {
+    /// Returns the id and the time of each notice that this key's roster has recorded as sent.
+    pub(crate) fn sent_notices(&self) -> &[(u32, StoreTime)] {
+        self.roster.notices()
+    }
+
+    pub(crate) fn has_room_for_notice(&self, id: u32) -> bool {
+        self.with_notice(id).is_some()
+    }
+
+    fn with_notice(&self, id: u32) -> Option<Roster> {
+        let now = self.job.now;
+        let mut roster = self.roster.clone();
+        if !roster.add_notice(id, now, now - FORGOTTEN_AFTER) {
+            return None;
+        }
+        Some(roster)
+    }
+}

@@ -1,0 +1,355 @@
+//! Weeks of a fleet's starts. After each of them, the tests note what `dblock alert` would report.
+
+use std::collections::BTreeSet;
+
+use super::{HostTrouble, Sighting, forget_host};
+use crate::lock::{JOURNAL_SLOT, ROSTER_SLOT, Token, retired_slots};
+use crate::records::roster::ROSTER_MAX;
+use crate::schedule::fixtures::{TestKey, key_name, lease, now, start_of_line};
+use crate::schedule::{ScheduledStart, Stage, Trigger};
+
+const HOUR: u32 = 60;
+const DAY: u32 = 24 * HOUR;
+const THREE: [&str; 3] = ["web-1", "web-2", "web-3"];
+
+#[derive(Default)]
+struct Fleet {
+    key: TestKey,
+    /// The hosts with version 0.2.11, which write no roster.
+    old_hosts: Vec<&'static str>,
+    reported: BTreeSet<String>,
+    writes: usize,
+    runs: u64,
+    minute: u32,
+}
+
+impl Fleet {
+    /// Starts the entry for this hour on each host. The first one gets the job.
+    fn night(&mut self, day: u32, hour: u32, hosts: &[&str]) {
+        self.start(&format!("0 {hour} * * *"), day * DAY + hour * HOUR, hosts);
+    }
+
+    fn start(&mut self, fields: &str, minute: u32, hosts: &[&str]) {
+        for name in hosts {
+            let (user, host) = name.split_once('@').unwrap_or(("deploy", name));
+            let mut start = start_of_line(host, fields, minute);
+            start.identity.host = host.into();
+            start.identity.user = user.into();
+            self.play(&start, minute);
+        }
+    }
+
+    fn play(&mut self, start: &ScheduledStart, minute: u32) {
+        self.minute = minute;
+        let mut answer = self.key.arrive(start);
+        if answer.skip_reason.is_none() {
+            self.runs += 1;
+            answer = self
+                .key
+                .check_in(&answer.start, Stage::Granted(Token(self.runs)), minute);
+            self.key
+                .check_out(&lease(self.runs, 0), 0, &answer.start, minute);
+        }
+
+        let is_old = self.old_hosts.contains(&start.identity.host.as_str());
+        if let Some(sighting) = Sighting::if_needed(&key_name(), &answer.start).filter(|_| !is_old)
+        {
+            self.writes += 1;
+            sighting.record(&mut self.key.rows, now(minute));
+        }
+
+        for finding in self.key.state(minute).host_findings() {
+            let kind = match finding.trouble {
+                HostTrouble::Stale { .. } => "stale",
+                HostTrouble::TwoUsers(_) => "two users",
+                HostTrouble::Lost { .. } => "lost",
+            };
+            if finding.is_lasting {
+                self.reported.insert(format!("{} {kind}", finding.host));
+            }
+        }
+    }
+
+    fn after_nights(days: u32, hosts: &[&str]) -> Self {
+        let mut fleet = Self::default();
+        for day in 1..=days {
+            fleet.night(day, 2, hosts);
+        }
+        fleet
+    }
+
+    fn hosts(&self) -> BTreeSet<String> {
+        let state = self.key.state(self.minute);
+        state.hosts().map(|entry| entry.host.clone()).collect()
+    }
+
+    #[track_caller]
+    fn assert_reported(&self, expected: &[&str]) {
+        assert_eq!(Vec::from_iter(&self.reported), expected);
+    }
+}
+
+#[test]
+fn a_host_that_keeps_the_old_time_is_reported_after_a_day() {
+    for (hour, old_hosts) in [(3, vec![]), (4, vec![]), (4, vec!["web-3"])] {
+        let mut fleet = Fleet {
+            old_hosts,
+            ..Fleet::default()
+        };
+        for day in 1..=3 {
+            fleet.night(day, 2, &THREE);
+        }
+        for day in 4..=6 {
+            fleet.assert_reported(&[]);
+            fleet.night(day, 2, &["web-3"]);
+            fleet.night(day, hour, &["web-1", "web-2"]);
+        }
+        fleet.assert_reported(&["web-3 stale"]);
+
+        fleet.night(7, hour, &THREE);
+        fleet.night(8, hour, &THREE);
+        fleet.night(9, hour, &THREE);
+        assert_eq!(fleet.key.state(fleet.minute).host_findings(), []);
+    }
+}
+
+#[test]
+fn a_rolling_deployment_and_its_rollback_are_quiet() {
+    let mut fleet = Fleet::after_nights(3, &THREE);
+    fleet.night(4, 2, &["web-2", "web-3"]);
+    fleet.night(4, 4, &["web-1"]);
+    fleet.night(5, 2, &["web-3"]);
+    for day in 5..=9 {
+        fleet.night(day, 4, &THREE);
+    }
+
+    fleet.night(10, 2, &["web-3"]);
+    fleet.night(10, 4, &["web-1", "web-2"]);
+    for day in 11..=15 {
+        fleet.night(day, 2, &THREE);
+    }
+    fleet.assert_reported(&[]);
+}
+
+#[test]
+fn a_host_that_misses_a_rollback_is_the_stale_one() {
+    let mut fleet = Fleet::after_nights(3, &THREE);
+    for day in 4..=6 {
+        fleet.night(day, 4, &THREE);
+    }
+    for day in 7..=10 {
+        fleet.night(day, 2, &["web-1", "web-2"]);
+        fleet.night(day, 4, &["web-3"]);
+    }
+    fleet.assert_reported(&["web-3 stale"]);
+}
+
+#[test]
+fn a_schedule_that_is_only_spelled_differently_is_quiet() {
+    let mut fleet = Fleet::after_nights(3, &THREE);
+    for day in 4..=12 {
+        fleet.night(day, 2, &["web-3"]);
+        fleet.start("00 02 * * *", day * DAY + 2 * HOUR, &["web-1", "web-2"]);
+    }
+    fleet.assert_reported(&[]);
+}
+
+#[test]
+fn several_entries_are_quiet_on_the_same_hosts_and_on_different_ones() {
+    for (weekdays, weekends) in [
+        (&THREE[..], &THREE[..]),
+        (&THREE[..1], &THREE[1..2]),
+        (&THREE[..], &THREE[..1]),
+    ] {
+        let mut fleet = Fleet::default();
+        for day in 1..=40 {
+            // 1 January 1970 was a Thursday.
+            match (day + 4) % 7 {
+                0 | 6 => fleet.start("0 6 * * 0,6", day * DAY + 6 * HOUR, weekends),
+                _ => fleet.start("0 2 * * 1-5", day * DAY + 2 * HOUR, weekdays),
+            }
+        }
+        fleet.assert_reported(&[]);
+    }
+}
+
+#[test]
+fn two_users_of_one_machine_are_reported_on_the_second_day() {
+    let users = ["ann@web-1", "bob@web-1", "bob@web-2"];
+    Fleet::after_nights(1, &users).assert_reported(&[]);
+    Fleet::after_nights(2, &users).assert_reported(&["web-1 two users"]);
+}
+
+#[test]
+fn a_change_of_user_is_quiet() {
+    let mut fleet = Fleet::after_nights(10, &["ann@web-1"]);
+    fleet.night(11, 2, &["ann@web-1", "bob@web-1"]);
+    for day in 12..=20 {
+        fleet.night(day, 2, &["bob@web-1"]);
+    }
+    fleet.assert_reported(&[]);
+}
+
+#[test]
+fn lost_standbys_are_reported_after_four_days() {
+    let mut fleet = Fleet::after_nights(10, &THREE);
+    for day in 11..=14 {
+        fleet.assert_reported(&[]);
+        fleet.night(day, 2, &["web-1"]);
+    }
+    fleet.assert_reported(&["web-2 lost", "web-3 lost"]);
+}
+
+#[test]
+fn a_lost_host_is_quiet_if_a_standby_is_left_or_it_was_retired() {
+    let mut with_standby = Fleet::after_nights(10, &THREE);
+    let mut retired = Fleet::after_nights(10, &THREE[..2]);
+    forget_host(
+        &mut retired.key.rows,
+        "WEB-2.example.com",
+        now(retired.minute),
+    );
+
+    for day in 11..=20 {
+        with_standby.night(day, 2, &THREE[..2]);
+        retired.night(day, 2, &["web-1"]);
+    }
+    with_standby.assert_reported(&[]);
+    retired.assert_reported(&[]);
+}
+
+#[test]
+fn a_host_that_has_gone_back_to_the_last_release_is_not_lost_if_it_runs_the_job() {
+    let mut fleet = Fleet::after_nights(10, &THREE[..2]);
+    fleet.old_hosts.push("web-2");
+    for day in 11..=20 {
+        let hosts = if day % 3 == 0 {
+            ["web-2", "web-1"]
+        } else {
+            ["web-1", "web-2"]
+        };
+        fleet.night(day, 2, &hosts);
+    }
+    fleet.assert_reported(&[]);
+}
+
+#[test]
+fn scaling_down_at_night_and_over_a_long_weekend_is_quiet() {
+    let mut fleet = Fleet::default();
+    for hour in 24..24 * 22 {
+        let is_working_time = (8..18).contains(&(hour % 24)) && hour / 24 % 7 < 4;
+        let hosts = if is_working_time {
+            &THREE[..]
+        } else {
+            &THREE[..1]
+        };
+        fleet.start("0 * * * *", hour * HOUR, hosts);
+    }
+    fleet.assert_reported(&[]);
+}
+
+#[test]
+fn one_host_pods_and_renamed_containers_are_quiet() {
+    let names: [fn(u32) -> Vec<String>; 4] = [
+        |_| vec!["web-1".into()],
+        |day| vec![format!("report-{day}")],
+        |day| vec![format!("a{}", day / 10), format!("b{}", day / 10)],
+        |day| vec!["web-1".into(), format!("c{}", day / 10)],
+    ];
+    for names_on in names {
+        let mut fleet = Fleet::default();
+        for day in 1..=60 {
+            let names = names_on(day);
+            fleet.night(day, 2, &Vec::from_iter(names.iter().map(String::as_str)));
+            assert!(fleet.hosts().contains(&names[0]), "{names:?}");
+        }
+        fleet.assert_reported(&[]);
+    }
+}
+
+#[test]
+fn a_large_fleet_keeps_a_stable_sample_that_includes_the_odd_host() {
+    let names = Vec::from_iter((0..200).map(|number| format!("web-{number}")));
+    let mut hosts = Vec::from_iter(names.iter().map(String::as_str));
+    hosts.push("root@odd");
+
+    let mut fleet = Fleet::default();
+    for day in 1..=15 {
+        hosts[..200].rotate_left(37);
+        fleet.night(day, 2, &hosts);
+    }
+
+    fleet.assert_reported(&[]);
+    assert_eq!(fleet.hosts().len(), ROSTER_MAX);
+    assert!(fleet.hosts().contains("odd"));
+    assert_eq!(fleet.writes, 15 * ROSTER_MAX + 1);
+}
+
+#[test]
+fn the_longest_names_and_schedules_fit_into_the_row() {
+    let mut fleet = Fleet::default();
+    for day in 1..=6 {
+        let minutes = Vec::from_iter((day..50).map(|minute| minute.to_string())).join(",");
+        for number in 0..12 {
+            let name = format!("{}@{number}{}", "\"".repeat(300), "é".repeat(300));
+            fleet.start(
+                &format!("{minutes} 2 * * *"),
+                day * DAY + 2 * HOUR + day,
+                &[&name],
+            );
+        }
+        assert!(!fleet.hosts().is_empty(), "the roster is damaged");
+    }
+}
+
+#[test]
+fn a_host_writes_once_an_hour() {
+    let mut fleet = Fleet::default();
+    for minute in DAY..DAY + 3 * HOUR {
+        fleet.start("* * * * *", minute, &THREE);
+    }
+    assert_eq!(fleet.writes, 3 * THREE.len());
+}
+
+#[test]
+fn a_run_by_hand_is_not_recorded() {
+    let mut start = start_of_line("laptop", "0 2 * * *", DAY);
+    start.identity.host = "laptop".into();
+    start.trigger = Trigger::Terminal;
+
+    let mut fleet = Fleet::default();
+    fleet.play(&start, DAY);
+    assert_eq!(fleet.writes, 0);
+}
+
+#[test]
+fn a_host_is_forgotten_after_thirty_days_and_three_due_times() {
+    let mut nightly = Fleet::after_nights(1, &THREE[..2]);
+    for day in 2..=32 {
+        assert!(nightly.hosts().contains("web-2"), "day {day}");
+        nightly.night(day, 2, &["web-1"]);
+    }
+    assert!(!nightly.hosts().contains("web-2"));
+
+    let mut monthly = Fleet::default();
+    monthly.start("0 0 1 * *", 31 * DAY, &THREE[..2]);
+    monthly.start("0 0 1 * *", 90 * DAY, &["web-1"]);
+    assert!(monthly.hosts().contains("web-2"));
+    monthly.minute = 121 * DAY;
+    assert!(!monthly.hosts().contains("web-2"));
+}
+
+#[test]
+fn a_roster_that_the_last_release_has_left_behind_is_discarded() {
+    let mut fleet = Fleet::after_nights(10, &THREE);
+    for slot in retired_slots().filter(|slot| *slot != ROSTER_SLOT) {
+        fleet.key.rows.remove(&slot);
+    }
+    assert!(!fleet.key.rows.contains_key(&JOURNAL_SLOT));
+
+    for day in 11..=20 {
+        fleet.night(day, 2, &["web-1"]);
+    }
+    assert_eq!(Vec::from_iter(fleet.hosts()), ["web-1"]);
+    fleet.assert_reported(&[]);
+}
