@@ -89,6 +89,10 @@ pub(crate) struct HistoryArgs {
     /// Show how many attempts gave up because a key was busy, by hour
     #[arg(long, conflicts_with_all = ["host", "failed", "follow"])]
     pub skips: bool,
+    /// Show a line for each job: runs, failures, durations, and the change against the period before;
+    /// default period: 7d
+    #[arg(long, conflicts_with_all = ["failed", "skips", "timeline", "html", "limit", "follow"])]
+    pub summary: bool,
     /// Draw a timeline with a lane for each key or host
     #[arg(long, value_name = "LANES", value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "key",
         conflicts_with_all = ["skips", "json", "follow", "failed"])]

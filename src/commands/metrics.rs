@@ -1,5 +1,8 @@
 //! `dblock metrics`: metrics for Prometheus. Read-only.
 
+use std::collections::HashMap;
+use std::time::Duration;
+
 use anyhow::Error;
 
 use super::daily_mail::{self, DailyMail};
@@ -11,11 +14,12 @@ use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
 use crate::exit::Exit;
+use crate::health::Overview;
 use crate::lock::{Ends, Key, Query};
 use crate::output;
-use crate::store::{Feature, StoreError};
+use crate::store::{Feature, RunCounts, StoreError};
 use crate::system::clock;
-use crate::views::metrics::{NamedKey, render, render_outage};
+use crate::views::metrics::{JOBS_MAX, NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     let (text, outage) = match collect_metrics(&mut session, args) {
@@ -86,7 +90,23 @@ fn collect_metrics(session: &mut Session, args: &MetricsArgs) -> Result<String, 
             skipped: session.skipped_in_a_row(key)?,
         });
     }
-    Ok(render(&overview, &named))
+    let last_day = count_runs_of_last_day(session, &overview)?;
+    Ok(render(&overview, &named, last_day.as_ref()))
+}
+
+/// Returns `None` if there is no history, or this account may not read it.
+fn count_runs_of_last_day(
+    session: &mut Session,
+    overview: &Overview,
+) -> Result<Option<HashMap<Key, RunCounts>>, Error> {
+    if !session.settings()?.history {
+        return Ok(None);
+    }
+
+    let schedules = overview.schedules.iter().take(JOBS_MAX);
+    let keys: Vec<Key> = schedules.map(|state| state.job.key().clone()).collect();
+    let day = Duration::from_secs(24 * 3600);
+    session.ask_if_permitted(|store| store.count_runs(&keys, day).map(Some))
 }
 
 /// Returns whether the store has a record of a key, or `None` if it cannot tell: without a history, a

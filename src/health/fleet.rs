@@ -77,6 +77,15 @@ impl Host<'_> {
         keys.dedup();
         keys
     }
+
+    /// Returns the keys that the host has stopped starting, as any user.
+    pub(crate) fn missing_keys(&self) -> Vec<&Key> {
+        self.jobs
+            .chunk_by(|one, other| one.key == other.key)
+            .filter(|jobs| jobs.iter().all(|job| job.role == Role::Absent))
+            .map(|jobs| jobs[0].key)
+            .collect()
+    }
 }
 
 impl<'a> HostJob<'a> {

@@ -9,7 +9,7 @@ use super::answers::{Connected, Initialized, LockingSession, Page, Swept};
 use super::declarations::Declarations;
 use super::error::{Result, StoreError};
 use super::finding::Finding;
-use super::history::{HistoryPage, HostMatch, Retention, RunContext, Span};
+use super::history::{HistoryPage, HostMatch, Retention, RunContext, RunCounts, Span};
 use super::queue::QueueStep;
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -257,6 +257,12 @@ pub trait History {
         _limit: u32,
     ) -> Result<Vec<Entry>> {
         Ok(Vec::new())
+    }
+
+    /// Counts the runs of these keys that ended no longer ago than `since`. Keys without any are
+    /// left out.
+    fn count_runs(&mut self, _keys: &[Key], _since: Duration) -> Result<HashMap<Key, RunCounts>> {
+        Err(StoreError::not_offered("run history"))
     }
 
     /// Returns the first `limit` keys with a history that come after a key, in order.

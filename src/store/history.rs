@@ -94,6 +94,13 @@ pub struct HistoryPage {
     pub rest: Option<Span>,
 }
 
+/// How many runs of a key have ended in some time, and how many of those have failed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RunCounts {
+    pub(crate) runs: u64,
+    pub(crate) failures: u64,
+}
+
 /// The recent history of a key. Both lists are sorted by end time.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]

@@ -108,7 +108,7 @@ pub(crate) use finding::{
     CLUSTER, Finding, GROWTH_CHECK, JOBS_CHECK, ORIGIN_CHECK, REPLICA_CHECK, Severity,
     TRIMMING_CHECK, WRITABLE,
 };
-pub(crate) use history::{HistoryPage, HostMatch, Recent, Retention, RunContext, Span};
+pub(crate) use history::{HistoryPage, HostMatch, Recent, Retention, RunContext, RunCounts, Span};
 pub(crate) use password_command::PasswordCommand;
 pub(crate) use passwords::Passwords;
 pub(crate) use public::PublicStore;

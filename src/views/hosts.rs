@@ -229,28 +229,22 @@ impl<'a> HostsView<'a> {
 
     /// Returns a few words for each way in which a host differs.
     fn differences(&self, host: &Host<'_>) -> Vec<String> {
-        let keys_where = |test: &dyn Fn(&HostJob<'_>) -> bool| {
-            let mut keys: Vec<_> = host
+        let keys_with = |test: fn(&Difference<'_>) -> bool| {
+            let differing = host
                 .jobs
                 .iter()
-                .filter(|job| test(job))
-                .map(|job| job.key)
-                .collect();
+                .filter(|job| job.differences.iter().any(test));
+            let mut keys: Vec<_> = differing.map(|job| job.key).collect();
             keys.dedup();
             keys
         };
-        let keys_with =
-            |test: fn(&Difference<'_>) -> bool| keys_where(&|job| job.differences.iter().any(test));
-        let current = host.current_keys();
-        let mut absent = keys_where(&|job| job.role == Role::Absent);
-        absent.retain(|key| current.binary_search(key).is_err());
 
         let kinds = [
             (
                 "other times for",
                 keys_with(|it| matches!(it, Difference::Times(_))),
             ),
-            ("not seen for", absent),
+            ("not seen for", host.missing_keys()),
             ("lacks", host.lacks.clone()),
             (
                 "other options for",

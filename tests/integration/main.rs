@@ -148,6 +148,7 @@ mod commands {
     mod sick_host;
     mod silences;
     mod suggestions;
+    mod summary;
     mod watch;
     mod what_happened;
     mod while_pid;

@@ -2,6 +2,7 @@
 
 mod footer;
 mod reader;
+mod summary;
 
 use std::collections::{HashMap, HashSet};
 use std::io::{self, ErrorKind};
@@ -55,6 +56,8 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
 
     let result = if args.follow {
         follow(session, args, &query, from)
+    } else if args.summary {
+        summary::print_summary(session, &query, lookback(&query, from), args.json)
     } else if wants_chart(args) {
         draw_chart(session, args, &query, from)
     } else if args.skips {

@@ -20,7 +20,7 @@ use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
 use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::history::HostMatch;
-use crate::store::{HistoryPage, Result, Retention, RunContext, Span};
+use crate::store::{HistoryPage, Result, Retention, RunContext, RunCounts, Span};
 
 /// What goes into the transaction of a release, so that the end of a run takes one commit.
 #[derive(Debug)]
@@ -310,6 +310,10 @@ impl<S: SqlStore> History for S {
         limit: u32,
     ) -> Result<Vec<Entry>> {
         self.client().latest_entries(searches, ends, limit)
+    }
+
+    fn count_runs(&mut self, keys: &[Key], since: Duration) -> Result<HashMap<Key, RunCounts>> {
+        self.client().count_runs(keys, since)
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {

@@ -10,8 +10,8 @@ use super::optional_columns::read_context;
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, Waiter};
 use crate::store::history::{HostMatch, sorted_entries};
 use crate::store::{
-    Finding, GROWTH_CHECK, HistoryPage, Page, Result, Retention, RunContext, SWEEP_BATCH_SIZE,
-    Span, Swept, TRIMMING_CHECK,
+    Finding, GROWTH_CHECK, HistoryPage, Page, Result, Retention, RunContext, RunCounts,
+    SWEEP_BATCH_SIZE, Span, Swept, TRIMMING_CHECK,
 };
 
 /// How many entries a store examines for one page.
@@ -90,6 +90,30 @@ pub(crate) trait Tables {
         let (page, rest) = span.split_off_page(edges);
         let entries = self.history(query, page, host)?;
         Ok(HistoryPage { entries, rest })
+    }
+
+    /// See [`History::count_runs`](crate::store::contract::History::count_runs).
+    fn count_runs(&mut self, keys: &[Key], since: Duration) -> Result<HashMap<Key, RunCounts>> {
+        let query = Query {
+            since: Some(since),
+            ..Query::default()
+        };
+        let failed = ending_filter_sql(Ends::Failed);
+
+        let mut counts = HashMap::new();
+        for batch in keys.chunks(BATCH_SIZE) {
+            let from = indexed_search_sql(self, batch, &query, Span::ALL);
+            let select = format!(
+                "SELECT lock_key, count(*) AS runs, count(CASE WHEN {failed} THEN 1 END) AS failures \
+                 {from} AND outcome<>'released' GROUP BY lock_key"
+            );
+            counts.extend(self.select(&[select], |row| {
+                let runs = row.count("runs")?;
+                let failures = row.count("failures")?;
+                Ok((row.key()?, RunCounts { runs, failures }))
+            })?);
+        }
+        Ok(counts)
     }
 
     /// See [`History::last_entries`](crate::store::contract::History::last_entries).

@@ -27,7 +27,7 @@ use crate::store::queue::QueueStep;
 use crate::store::sql::{Result, Tables};
 use crate::store::{
     Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Released,
-    Renewed, Retention, Revive, RunContext, Span, Swept, WAITER_FORGOTTEN, WRITABLE,
+    Renewed, Retention, Revive, RunContext, RunCounts, Span, Swept, WAITER_FORGOTTEN, WRITABLE,
 };
 use crate::system::clock::{self, Tick};
 
@@ -369,6 +369,10 @@ impl History for SqliteStore {
         limit: u32,
     ) -> Result<Vec<Entry>> {
         self.read(|tx| tx.latest_entries(searches, ends, limit))
+    }
+
+    fn count_runs(&mut self, keys: &[Key], since: Duration) -> Result<HashMap<Key, RunCounts>> {
+        self.read(|tx| tx.count_runs(keys, since))
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {

@@ -7,9 +7,10 @@ use std::time::Duration;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::chart::axis_ticks;
+use super::durations::{Durations, format_brief_duration};
 use super::failures::Failures;
 use super::list::{cause_text, command_cell, format_holder, reason_or_note};
-use super::timeline::{Bar, BarSource, Glyph, HistoryChart, Lane, median_p95_max};
+use super::timeline::{Bar, BarSource, Glyph, HistoryChart, Lane};
 use crate::health::{NextStep, Overview};
 use crate::lock::{Grant, Skips, State, millis};
 use crate::output::screen::shortened;
@@ -129,10 +130,12 @@ fn summary_section(chart: &HistoryChart<'_>) -> Markup {
                 }
                 td class="number" { (lane.skip_count()) }
                 // Only completed runs show how long a job takes.
-                @let completed = lane.bars.iter().filter(|bar| bar.glyph < Glyph::Held);
-                @for duration in median_p95_max(completed.filter_map(time_held)) { (duration_cell(duration)) }
-                @let [median, _, longest] = median_p95_max(lane.bars.iter().filter_map(time_waited));
-                (duration_cell(median)) (duration_cell(longest))
+                @let completed = lane.bars.iter().filter(|bar| bar.glyph.is_completed());
+                @let held = completed.filter_map(time_held).collect::<Durations>();
+                @let waited = lane.bars.iter().filter_map(time_waited).collect::<Durations>();
+                @for figure in [held.median(), held.percentile(95), held.longest(), waited.median(), waited.longest()] {
+                    (duration_cell(figure))
+                }
             }
         }
     };
@@ -142,15 +145,6 @@ fn summary_section(chart: &HistoryChart<'_>) -> Markup {
 
 fn duration_cell(duration: Option<Duration>) -> Markup {
     html! { td class="number" { (duration.map_or_else(String::new, format_brief_duration)) } }
-}
-
-/// Formats a time briefly: most jobs take less than a second, or much more.
-fn format_brief_duration(duration: Duration) -> String {
-    if duration < Duration::from_secs(1) {
-        format!("{} ms", duration.as_millis())
-    } else {
-        format_duration(duration)
-    }
 }
 
 fn time_held(bar: &Bar<'_>) -> Option<Duration> {

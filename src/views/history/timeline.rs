@@ -59,6 +59,11 @@ impl Glyph {
         }
     }
 
+    /// Returns whether the lease lasted for as long as its work took.
+    pub(super) fn is_completed(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Acquired)
+    }
+
     pub(super) fn from_diagnosis_kind(trouble: DiagnosisKind) -> Self {
         match trouble.policy().gravity {
             Gravity::Deliberate => Self::Blocked,
@@ -431,17 +436,6 @@ fn next_due(schedule: &ScheduleState, after: i64) -> i64 {
     schedule.job.next_due(after).unix_millis()
 }
 
-/// Returns the median, the 95th percentile and the maximum, by nearest rank.
-pub(super) fn median_p95_max(times: impl Iterator<Item = Duration>) -> [Option<Duration>; 3] {
-    let mut times: Vec<Duration> = times.collect();
-    times.sort();
-
-    [50, 95, 100].map(|percent| {
-        let rank = (times.len() * percent).div_ceil(100).max(1);
-        times.get(rank - 1).copied()
-    })
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
@@ -648,18 +642,5 @@ pub(super) mod tests {
         for (number, glyph) in Glyph::BARS.into_iter().enumerate() {
             assert!(Glyph::BARS[..number].iter().all(|less| *less < glyph));
         }
-    }
-
-    #[test]
-    fn durations_are_percentiles() {
-        let spread = |times: &[u64]| {
-            let times = times.iter().map(|ms| Duration::from_millis(*ms));
-            median_p95_max(times).map(|time| time.map(|time| time.as_millis()))
-        };
-        assert_eq!(spread(&[]), [None; 3]);
-        assert_eq!(spread(&[5]), [5, 5, 5].map(Some));
-        assert_eq!(spread(&[9, 1, 5]), [5, 9, 9].map(Some));
-        let many: Vec<u64> = (1..=100).collect();
-        assert_eq!(spread(&many), [50, 95, 100].map(Some));
     }
 }

@@ -39,7 +39,7 @@ fn open(store: &TestStore<'_>) -> Box<dyn Backend> {
 }
 
 /// Records jobs by key, status and age in milliseconds. Their tokens count from 1.
-fn fill<'a>(store: &TestStore<'_>, jobs: impl IntoIterator<Item = (&'a str, u8, i64)>) {
+pub(super) fn fill<'a>(store: &TestStore<'_>, jobs: impl IntoIterator<Item = (&'a str, u8, i64)>) {
     open(store).init().expect("tables");
     let now = jiff::Timestamp::now().as_millisecond();
     let rows = (1..).zip(jobs).map(|(token, (key, status, age))| {

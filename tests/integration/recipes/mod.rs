@@ -4,6 +4,7 @@
 mod alerts;
 mod by_hand;
 mod ci;
+mod dashboard;
 mod deploying;
 mod morning;
 mod moving;

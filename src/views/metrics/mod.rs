@@ -1,17 +1,22 @@
 //! Metrics in the text format of Prometheus. Pure.
 //!
-//! Names follow Prometheus' conventions: base units, with the unit at the end. Only
-//! keys that the user named and some in trouble become labels, which bounds their number.
+//! Names follow Prometheus' conventions: base units, with the unit at the end. Here only
+//! keys that the user named and some in trouble become labels. `fleet.rs` has the metrics of all
+//! scheduled jobs, under other names, so that rules on these match no more keys.
+
+mod fleet;
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt::Display;
 use std::time::Duration;
 
+pub(crate) use self::fleet::JOBS_MAX;
 use crate::alert::severity_of;
 use crate::health::{AlertSeverity, DiagnosisKind, Facts, Overview};
 use crate::lock::{Grant, Holder, Key};
 use crate::output::text::sanitize;
+use crate::store::RunCounts;
 use crate::system::moment::{AnyTime, HostTime, StoreTime};
 
 /// Maximum number of keys that become labels only because they are in trouble.
@@ -40,7 +45,12 @@ type Sample = (String, String);
 /// The name of a metric, its help text, and its series.
 type Metric = (&'static str, &'static str, Vec<Sample>);
 
-pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
+/// `last_day` has the runs of the last 24 hours, if there is a history.
+pub(crate) fn render(
+    overview: &Overview,
+    named: &[NamedKey<'_>],
+    last_day: Option<&HashMap<Key, RunCounts>>,
+) -> String {
     let mut metrics = liveness_metrics(true, overview.now);
     metrics.extend(total_metrics(overview, named));
     metrics.push(severity_metric(overview, named));
@@ -48,6 +58,7 @@ pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
     if !named.is_empty() {
         metrics.extend(named_key_metrics(named));
     }
+    metrics.extend(fleet::fleet_metrics(overview, last_day));
     format_metrics(metrics)
 }
 
@@ -353,7 +364,7 @@ mod tests {
     #[test]
     fn without_keys_there_are_totals_only() {
         let overview = overview_of(&["a", "b", "c"].map(|key| (key, "waiter")));
-        let text = render(&overview, &[]);
+        let text = render(&overview, &[], None);
         assert!(text.contains("dblock_locks{state=\"held\"} 0\n"), "{text}");
         assert!(text.contains("dblock_waiters 3\n"), "{text}");
     }
