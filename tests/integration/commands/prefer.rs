@@ -7,7 +7,7 @@ use nix::sys::signal::Signal::SIGTERM;
 use crate::support::fleet::{Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet};
 use crate::support::host_names::may_name_hosts;
 use crate::support::running::Running;
-use crate::support::{assert_in_time, wait};
+use crate::support::wait;
 
 on_every_fleet!(timing_slow_jobs_run_on_the_first_preferred_host_that_is_up);
 
@@ -45,7 +45,7 @@ fn timing_slow_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
         let ran = String::from_iter(outputs.map(|output| output.text().to_owned()));
         assert_eq!(ran.lines().count(), JOBS, "{ran}");
         let preferred = hosts.last().expect("a host");
-        assert_in_time!(ran.lines().all(|host| host == *preferred), "{ran}");
+        assert!(ran.lines().all(|host| host == *preferred), "{ran}");
     }
 }
 

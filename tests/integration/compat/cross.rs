@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use super::hosts::{Pairing, Store};
-use crate::support::{assert_in_time, assert_promise};
+use crate::support::assert_promise;
 
 /// A job that runs until it is stopped.
 const ENDLESS: &str = "echo $$; exec sleep 60";
@@ -21,7 +21,12 @@ pub(super) fn a_waiter_is_served(pairing: Pairing) {
     });
 }
 
-/// From 0.2.8 on, they also keep their order. Tokens show it, because they rise with each grant.
+/// The releases before 0.2.8, whose waiters can overtake others.
+const WITHOUT_ORDER: [&str; 8] = [
+    "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890", "a4cf7975", "f4ce1d65",
+];
+
+/// They also keep their order. Tokens show it, because they rise with each grant.
 pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
     pairing.both_ways(|first, second| {
         let holder = first.call("run -k k -t 60s").hold("exec sleep 60");
@@ -38,12 +43,9 @@ pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
             let output = waiter.wait().code(0);
             tokens.push(output.text().trim().parse().expect("a token"));
         }
-        let keeps_order = matches!(
-            pairing.release,
-            "023e17b7" | "fea1d7e0" | "12d03d33" | "a47116f2"
-        );
+        let keeps_order = !WITHOUT_ORDER.contains(&pairing.release);
         if keeps_order && pairing.store != Store::Sqlite {
-            assert_in_time!(tokens.is_sorted(), "{tokens:?}");
+            assert!(tokens.is_sorted(), "{tokens:?}");
         }
     });
 }

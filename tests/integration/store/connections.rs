@@ -10,7 +10,7 @@ use crate::support::dblock::Dblock;
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
 use crate::support::proxy::Proxy;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 /// A server counts, and MariaDB reports, each connection that ends before its login. A
 /// hundred in a row block the host.
@@ -38,8 +38,7 @@ fn timing_a_mariadb_without_tls_sees_one_connection_a_run() {
     assert_eq!(server.status("Aborted_connects"), Ok(0));
     // A run waits only briefly to log out, which a busy machine may cut short.
     let aborted = server.status("Aborted_clients").expect("a count");
-    assert!(aborted < RUNS as u64 / 2, "{aborted} runs did not log out");
-    assert_in_time!(aborted < 5, "{aborted} runs did not log out");
+    assert!(aborted < RUNS as u64 / 10, "{aborted} runs did not log out");
 }
 
 #[test]

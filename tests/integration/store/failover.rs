@@ -23,7 +23,7 @@ use crate::support::running::Running;
 use crate::support::server::{Server, query_on};
 use crate::support::skip::skipped;
 use crate::support::store::{THIEF, TestStore};
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, assert_promise, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, wait};
 
 /// A server that only an administrator may write to.
 static READ_ONLY: LazyLock<Server> = LazyLock::new(|| Server::start_with(&["--read-only"]));
@@ -99,7 +99,7 @@ fn assert_read_only(store: &TestStore<'_>, url: &str, wait: &[&str]) {
 const AT_ONCE: &[&str] = &["--no-wait"];
 
 /// With `--wait`, a failover gets until the connect timeout.
-const PATIENTLY: &[&str] = &["--wait", "60s", "--connect-timeout", "1s"];
+const PATIENTLY: &[&str] = &["--wait", "60s", "--connect-timeout", "2s"];
 
 #[test]
 fn a_read_only_server_is_named_and_starts_no_job() {
@@ -121,7 +121,7 @@ fn reports_that_all_hosts_are_read_only() {
     }
     assert_read_only(&store, &url, PATIENTLY);
     for proxy in &proxies {
-        assert_in_time!(proxy.connections() > 4, "{}", proxy.connections());
+        assert!(proxy.connections() > 4, "{}", proxy.connections());
     }
 }
 

@@ -15,7 +15,7 @@ use crate::support::dblock::{Dblock, Output};
 use crate::support::process::Process;
 use crate::support::proxy::Proxy;
 use crate::support::store::TestStore;
-use crate::support::{assert_in_time, assert_promise, on_one_store, on_sql_stores, wait};
+use crate::support::{assert_promise, on_one_store, on_sql_stores, wait};
 
 on_sql_stores!(
     the_job_has_no_descriptor_of_dblocks,
@@ -652,15 +652,13 @@ fn timing_a_whole_run_takes_five_round_trips() {
         let output = run
             .args(["--note", "n", "--ttl", "9s", "--", "true"])
             .run()
-            .code(status);
+            .code(status)
+            // After that, dblock opens a second connection to look for the cause.
+            .took_at_most(Duration::from_millis(700));
         if status == 0 {
             output.quiet();
         }
-        let connections = proxy.connections() - connections;
-        assert_in_time!(
-            connections == 1,
-            "a slow answer has made dblock look for its cause"
-        );
+        assert_eq!(proxy.connections() - connections, 1);
         proxy.round_trips() - round_trips
     };
     // The connection itself, greeting, login, acquire, release.

@@ -70,7 +70,7 @@ pub(super) fn readers(line: &Line, wait: Duration) {
     let delays = Vec::from_iter(runs.iter().map(|run| (run.number, run.delay_after(freed))));
 
     let last_two = Vec::from_iter(others.iter().map(|run| run.number));
-    assert_in_time!(last_two == [8, 9], "{delays:?}");
+    assert_eq!(last_two, [8, 9], "{delays:?}");
     assert_in_time!(
         readers.iter().all(|run| run.delay_after(freed) <= SOON),
         "{delays:?}"

@@ -11,7 +11,7 @@ use super::line::{AFTER_THE_DEAD, Line, SOON, on_each_server};
 use super::{await_waiters, waiting};
 use crate::support::redis::Redis;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, assert_in_time, turns};
+use crate::support::{PASSWORD, turns};
 
 on_each_server!(
     #[ignore = "tests/long"]
@@ -134,11 +134,11 @@ fn a_start_waits_at_most_half_a_minute_for_its_turn_at_the_store() {
         starts.push(run.job("true").start());
     }
 
-    sleep(Duration::from_secs(40));
-    let connections = proxy.connections();
+    wait::within(Duration::from_secs(40), "every start to connect", || {
+        wait::check(proxy.connections() >= 44, proxy.connections().to_string())
+    });
     proxy.pass();
     for start in starts {
         start.wait().code(0);
     }
-    assert_in_time!(connections >= 44, "{connections}");
 }

@@ -197,7 +197,7 @@ fn a_waiter_names_an_outage_and_does_not_blame_its_connect_timeout() {
         !text.contains("--connect-timeout") && !text.contains("blocked"),
         "{text}"
     );
-    assert_in_time!(text.contains("; waiting for the store\n"), "{text}");
+    assert!(text.contains("; waiting for the store\n"), "{text}");
 }
 
 /// MySQL has narrower character sets than keys.

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal::{SIGCONT, SIGSTOP};
 
 use super::line::{AFTER_THE_DEAD, DISTANT, Line, SOON, on_each_server};
 use crate::compat::hosts::Store;
-use crate::support::{PASSWORD, assert_in_time, wait};
+use crate::support::{PASSWORD, wait};
 
 on_each_server!(timing_the_living_keep_their_order, DISTANT);
 on_each_server!(a_waiter_whose_time_is_up_takes_a_free_key, Duration::ZERO);
@@ -110,17 +110,15 @@ fn a_waiter_that_has_reconnected_does_not_pass_for_dead_when_its_former_session_
         waiter.link.cut();
         assert_eq!(select(&format!("GET_LOCK('{lock}', 60)")), "1");
         waiter.dblock.signal(SIGCONT);
-        wait::until("the waiter to sleep again", || {
-            let sleepers = select(
-                "COUNT(*) FROM information_schema.processlist \
-                 WHERE state = 'User lock' AND db = DATABASE()",
-            );
-            wait::check(sleepers == "1", sleepers)
+        // One statement, so that the sleep cannot time out between the look and the release.
+        let is_free = wait::until("the waiter to sleep again", || {
+            let answer = select(&format!(
+                "IF(EXISTS (SELECT 1 FROM information_schema.processlist \
+                 WHERE state = 'User lock' AND db = DATABASE()), \
+                 RELEASE_LOCK('{lock}') AND IS_FREE_LOCK('{lock}'), 'awake')"
+            ));
+            wait::check(answer != "awake", "it is awake").map(|()| answer)
         });
-
-        let is_free = select(&format!(
-            "RELEASE_LOCK('{lock}') AND IS_FREE_LOCK('{lock}')"
-        ));
-        assert_in_time!(is_free == "0", "the waiter has not taken its lock over");
+        assert_eq!(is_free, "0", "the waiter has not taken its lock over");
     });
 }

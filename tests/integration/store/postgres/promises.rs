@@ -38,9 +38,15 @@ fn run(store: &TestStore<'_>, files: &Path, fault: Fault) {
     } else {
         "0.2"
     };
+    // A run without a fault must not lose its lease, even on a busy machine.
+    let ttl = if matches!(fault, Fault::Nothing) {
+        "1m"
+    } else {
+        "3s"
+    };
     let run = store
         .run("k")
-        .args(["--slots", "2", "--ttl", "3s", "--wait", "5s"]);
+        .args(["--slots", "2", "--ttl", ttl, "--wait", "5s"]);
     let run = run.env("DBLOCK_URL", url).env("LENGTH", length);
     let running = run.cwd(files).job(JOB).start();
     thread::sleep(Duration::from_millis(fastrand::u64(..600)));
@@ -60,7 +66,7 @@ fn run(store: &TestStore<'_>, files: &Path, fault: Fault) {
     let is_true = match (status(&output), fault) {
         (3, _) => output.text() == "began\nended\n",
         (69 | 75, _) => output.text().is_empty(),
-        // On a busy machine, any run may lose such a short lease.
+        (76, Fault::Nothing) => false,
         (76, _) | (137, Fault::Killed) | (143, Fault::Terminated) => true,
         _ => false,
     };
