@@ -4,7 +4,7 @@
 use crate::support::store::TestStore;
 
 /// A key, and the command of a user's crontab that gets it.
-const USER: &str = r"
+pub(crate) const USER: &str = r"
 report-7a30                   /srv/shop/bin/report
 report-48b6                   /srv/shop/bin/report --daily
 report-48b6                   /srv/shop/bin/report    --daily

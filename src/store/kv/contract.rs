@@ -10,7 +10,7 @@ use crate::store::{Finding, Result};
 
 /// A server that keeps named strings (cells), grouped by key.
 ///
-/// Errors mean the same as those of a [`Store`](crate::store::Store): after
+/// Errors mean the same as those of a [`Backend`](crate::store::Backend): after
 /// `Unavailable` a change may have been made, after any other it was not.
 pub(crate) trait KvBackend: Debug + Send {
     /// Whether a holder can read its key over its own connection, without any effect on the server.

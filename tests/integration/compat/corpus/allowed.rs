@@ -9,14 +9,12 @@ use wildmatch::WildMatch;
 use crate::compat::hosts;
 
 /// The reasons for which the behaviour of a release may change without an upgrade step.
-const REASONS: [&str; 7] = [
+const REASONS: [&str; 5] = [
     "two holders",
     "a lost run",
     "a false status",
     "a secret shown",
     "a server trusted wrongly",
-    "the later release stands",
-    "an earlier release is restored",
 ];
 
 /// Returns whether the reason is `the changelog's "TITLE"`, and the changelog has that title in bold.

@@ -30,16 +30,7 @@ pub(super) struct Case {
     pub(super) is_error: bool,
 }
 
-impl Case {
-    /// Returns whether the release takes part in the trial of the new program, by setting up the
-    /// store or by a call in the script.
-    pub(super) fn depends_on_release(&self) -> bool {
-        let mut words = self.script.split(|c: char| !c.is_alphanumeric());
-        self.store.needs_init()
-            || self.has_history
-            || words.any(|word| matches!(word, "old" | "RELEASE"))
-    }
-}
+impl Case {}
 
 pub(super) fn read_all(directory: &Path) -> Vec<Case> {
     let mut cases = Vec::new();

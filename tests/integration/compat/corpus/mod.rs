@@ -1,4 +1,4 @@
-//! Runs each case of a corpus with a release and with the new program, and compares.
+//! Runs each case of a corpus with the latest release and with the new program, and compares.
 //!
 //! | file | contents |
 //! |---|---|
@@ -16,15 +16,13 @@ mod shape;
 mod trial;
 
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::{env, fs, thread};
+use std::{env, thread};
 
 use wildmatch::WildMatch;
 
-use super::fresh::Kind;
-use super::hosts::{released, releases, results};
+use super::hosts::released;
 use crate::support::dblock::PROGRAM;
 use crate::support::{assert_promise, soak};
 use allowed::Allowed;
@@ -39,16 +37,8 @@ fn data(name: &str) -> PathBuf {
     root.join("tests/integration/compat/corpus").join(name)
 }
 
-fn has_store(release: &str, kind: Kind) -> bool {
-    match kind {
-        Kind::Sqlite | Kind::MariaDb | Kind::MariaDbWithTls => true,
-        Kind::Redis | Kind::Etcd | Kind::ZooKeeper => release != "b7f870a",
-        Kind::Postgres => !matches!(release, "b7f870a" | "19563c4"),
-    }
-}
-
 enum Verdict {
-    /// The release lacks this store or rejects this input, and so has promised nothing.
+    /// The release rejects this input, and so has promised nothing.
     NotCompared,
     Same,
     DiffersAsListed,
@@ -62,9 +52,6 @@ fn judge(
     allowed: &Allowed,
     try_new: impl FnOnce() -> Trial,
 ) -> Verdict {
-    if !has_store(release, case.store) {
-        return Verdict::NotCompared;
-    }
     let old = released(release);
     let before = Trial::run(case, &old, &old);
     if before.is_refused() && !case.is_error {
@@ -112,25 +99,6 @@ fn select(pattern: &str) -> Vec<Case> {
     cases
 }
 
-/// Runs a case with the new program, unless that has been done beside another release.
-fn shared_trial(case: &Case, release: &Path) -> Trial {
-    let run = || Trial::run(case, release, Path::new(PROGRAM));
-    if case.depends_on_release() {
-        return run();
-    }
-
-    let mut hasher = DefaultHasher::new();
-    case.name.hash(&mut hasher);
-    let path = results("trials").join(hasher.finish().to_string());
-    let saved = fs::read(&path).ok();
-    let saved = saved.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    saved.unwrap_or_else(|| {
-        let trial = run();
-        fs::write(&path, serde_json::to_vec(&trial).expect("JSON")).expect("a file");
-        trial
-    })
-}
-
 pub(super) fn every_difference_is_listed(release: &str) {
     let pattern = env::var("DBLOCK_TEST_CASES").unwrap_or_else(|_| "*".to_owned());
     let mut cases = select(&pattern);
@@ -140,11 +108,10 @@ pub(super) fn every_difference_is_listed(release: &str) {
     let old = released(release);
 
     let verdicts = in_parallel(&cases, |case| {
-        let verdict = match judge(case, release, &allowed, || shared_trial(case, &old)) {
+        let try_new = || Trial::run(case, &old, Path::new(PROGRAM));
+        let verdict = match judge(case, release, &allowed, try_new) {
             // A stall, or a due time between the two trials, is unlikely to happen twice.
-            Verdict::Wrong(_) => judge(case, release, &allowed, || {
-                Trial::run(case, &old, Path::new(PROGRAM))
-            }),
+            Verdict::Wrong(_) => judge(case, release, &allowed, try_new),
             verdict => verdict,
         };
         (case.name.clone(), verdict)
@@ -168,7 +135,6 @@ pub(super) fn every_difference_is_listed(release: &str) {
     ));
     if pattern == "*" {
         problems.extend(allowed.unused(release, &compared));
-        fs::write(results("compared").join(release), compared.join("\n")).expect("a file");
     }
 
     problems.sort();
@@ -178,19 +144,6 @@ pub(super) fn every_difference_is_listed(release: &str) {
         problems.len(),
         problems.join("\n")
     );
-}
-
-/// A case that no release accepts tests nothing. Runs after the tests of all releases.
-#[test]
-#[ignore = "needs the released programs; run tests/compat"]
-fn each_case_is_compared_with_some_release() {
-    let read = |release| fs::read_to_string(results("compared").join(release)).expect(release);
-    let lists: Vec<String> = releases().map(read).collect();
-    let compared: BTreeSet<&str> = lists.iter().flat_map(|list| list.lines()).collect();
-
-    let mut names: Vec<String> = select("*").into_iter().map(|case| case.name).collect();
-    names.retain(|name| !compared.contains(name.as_str()));
-    assert!(names.is_empty(), "every release refuses {names:#?}");
 }
 
 /// Tests the test: `71a80f3` broke each of these cases, and stands in for the new program.

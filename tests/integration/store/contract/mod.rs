@@ -1,4 +1,4 @@
-//! One suite that tests every store against the contract of the `Store` trait.
+//! One suite that tests every store against the contract of the `Backend` trait.
 //!
 //! The tests know a store only through that trait and a fixture. This file lists the tests,
 //! and the stores that they run on. A module with the name of a store has the tests that apply to that
