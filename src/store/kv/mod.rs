@@ -2,7 +2,7 @@
 //!
 //! A key has a cell for each slot, and one for each waiter. Each backend implements [`KvBackend`],
 //! which reads a key's cells and updates them by compare-and-swap. [`KvStore`] builds a
-//! [`Store`](super::Store) on that. The client applies [`crate::lock::rules`] with the server's
+//! [`Backend`](super::Backend) on that. The client applies [`crate::lock::rules`] with the server's
 //! clock, so the server needs no lock logic. The server may delete obsolete cells.
 //!
 //! Most operations take one round trip: the store assumes that the key is unchanged since the last

@@ -1,8 +1,8 @@
 //! Two hosts with different versions of dblock, and the store that they share.
 
+use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::{env, fs};
 
 use serde_json::Value;
 
@@ -28,15 +28,6 @@ pub(super) fn releases() -> impl Iterator<Item = &'static str> {
 pub(super) fn released(commit: &str) -> PathBuf {
     let cache = env::var_os("DBLOCK_TEST_RELEASES").expect("tests/compat names the programs");
     Path::new(&cache).join(commit)
-}
-
-/// Returns a directory for results that the tests of the next release can use. `tests/compat` empties
-/// it when the sources change.
-pub(super) fn results(name: &str) -> PathBuf {
-    let root = env::var_os("DBLOCK_TEST_RESULTS").expect("tests/compat names a directory");
-    let directory = Path::new(&root).join(name);
-    fs::create_dir_all(&directory).expect("a directory");
-    directory
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

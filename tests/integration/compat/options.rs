@@ -2,11 +2,9 @@
 //!
 //! The options come from the release's completions for bash, because its help hides some.
 
-use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
 
-use super::hosts::{released, results};
+use super::hosts::released;
 use crate::support::dblock::{Dblock, Output, PROGRAM};
 use crate::support::outcome::status;
 use crate::support::soak;
@@ -24,11 +22,7 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
         .args(["completions", "bash"])
         .run()
         .code(0);
-    // What the new program has accepted beside another release needs no second try.
-    let memory = results("options").join("accepted");
-    let remembered = fs::read_to_string(&memory).unwrap_or_default();
-    let mut accepted: BTreeSet<&str> = remembered.lines().collect();
-    let is_valid = |line: &str| accepted.contains(line) || status(&help(&old, line)) == 0;
+    let is_valid = |line: &str| status(&help(&old, line)) == 0;
     let lines = command_lines(&is_valid, script.text(), "");
     for known in ["run --wake=poll", "run -E=1", "config show --json"] {
         assert!(
@@ -37,12 +31,8 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
         );
     }
     for line in &lines {
-        if accepted.insert(line) {
-            help(new, line).code(0);
-        }
+        help(new, line).code(0);
     }
-    let accepted: Vec<&str> = accepted.into_iter().collect();
-    fs::write(memory, accepted.join("\n")).expect("a file");
     soak::report(&format!(
         "\n{release}: all {} uses of options are accepted",
         lines.len()

@@ -162,7 +162,7 @@ pub(super) fn cancelled_runs_cause_no_contradictions(pairing: Pairing) {
 /// Whoever comes first reports a change, or leaves it to the other. Neither takes it back.
 pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
     let changes = [("--every 1h false", "k: FAILING"), ("true", "k: RECOVERED")];
-    // Version 0.2.1 reports every change. Later ones fall silent once the trouble has come back.
+    // Alerts fall silent once the trouble has come back.
     let notified_changes = 3;
     pairing.both_ways(|first, second| {
         for (number, (job, words)) in changes.iter().cycle().take(6).enumerate() {

@@ -5,8 +5,6 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::case::Case;
 use super::{data, rows, shape};
 use crate::compat::fresh::Fresh;
@@ -22,7 +20,6 @@ const LIMIT: Duration = Duration::from_secs(180);
 const NOTICEABLE: Duration = Duration::from_millis(2500);
 
 /// One call of dblock in a case.
-#[derive(Deserialize, Serialize)]
 struct Call {
     status: i32,
     took: Duration,
@@ -30,7 +27,6 @@ struct Call {
     stderr: String,
 }
 
-#[derive(Deserialize, Serialize)]
 pub(super) struct Trial {
     calls: Vec<Call>,
     /// What jobs and hooks have recorded, and the case's own notes.

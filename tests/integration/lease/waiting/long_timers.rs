@@ -11,7 +11,7 @@ use super::line::{AFTER_THE_DEAD, Line, SOON, on_each_server};
 use super::{await_waiters, waiting};
 use crate::support::redis::Redis;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, turns};
+use crate::support::{PASSWORD, turns, wait};
 
 on_each_server!(
     #[ignore = "tests/long"]

@@ -117,7 +117,7 @@ fn a_waiter_that_has_reconnected_does_not_pass_for_dead_when_its_former_session_
                  WHERE state = 'User lock' AND db = DATABASE()), \
                  RELEASE_LOCK('{lock}') AND IS_FREE_LOCK('{lock}'), 'awake')"
             ));
-            wait::check(answer != "awake", "it is awake").map(|()| answer)
+            wait::check(answer != "awake", "it is awake".to_owned()).map(|()| answer)
         });
         assert_eq!(is_free, "0", "the waiter has not taken its lock over");
     });
