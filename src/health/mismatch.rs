@@ -293,7 +293,7 @@ mod tests {
             (late_by(Some(10)), false),
             (late_by(Some(600)), true),
             (hosts(true), false),
-            (hosts(false), true),
+            (hosts(false), false),
         ] {
             let (_, step) = describe(&mismatch, Some("web1"), HostTime::from_unix_millis(0));
             assert_eq!(step.contains("add --grace"), suggests_grace, "{step}");
