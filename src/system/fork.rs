@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::signal::{SigSet, SigmaskHow};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockType, recv, send, socketpair};
 use nix::unistd::{self, ForkResult, Pid};
 use serde::{Serialize, de::DeserializeOwned};
@@ -50,6 +50,19 @@ pub(crate) fn spawn<T>(
 
     mask.thread_set_mask()?;
     Ok((child?, kept))
+}
+
+/// Has the kernel kill this process as soon as its parent dies, and exits if that has happened.
+#[expect(
+    unsafe_code,
+    reason = "the parent's clean-up must not run in its child"
+)]
+pub(crate) fn die_with(parent: Pid) {
+    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL).ok();
+    if unistd::getppid() != parent {
+        // SAFETY: _exit(2) has no preconditions.
+        unsafe { nix::libc::_exit(127) }
+    }
 }
 
 /// Gives a child a moment to exit, and reaps it if it does.
@@ -102,6 +115,20 @@ pub(crate) fn detach_from_caller() -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Closes every descriptor, and points the standard streams at `/dev/null`.
+///
+/// # Safety
+///
+/// Whatever owns a descriptor must never be used or dropped afterwards.
+#[expect(unsafe_code, reason = "the descriptors may have owners")]
+pub(crate) unsafe fn close_all_descriptors() {
+    redirect_streams_to_null();
+    for number in descriptors_above_stderr() {
+        // SAFETY: the caller has promised that nothing uses it again.
+        unsafe { nix::libc::close(number) };
+    }
 }
 
 fn descriptors_above_stderr() -> Vec<i32> {

@@ -84,10 +84,15 @@ impl Sig {
         matches!(self, Self::Term | Self::Int | Self::Hup | Self::Quit)
     }
 
+    /// Returns whether the signal is meant for one program, and not for its process group.
+    pub(crate) fn is_for_one_process(self) -> bool {
+        matches!(self, Self::Usr1 | Self::Usr2 | Self::Alrm)
+    }
+
     /// Returns whether the signal ends a program that does not handle it.
     #[must_use]
     pub fn ends_by_default(self) -> bool {
-        self.asks_to_stop() || matches!(self, Self::Usr1 | Self::Usr2 | Self::Alrm)
+        self.asks_to_stop() || self.is_for_one_process()
     }
 }
 

@@ -96,6 +96,7 @@ mod job {
     mod guard;
     mod last_killer;
     mod nesting;
+    mod setsid;
     mod slow_listing;
     mod steps;
     mod stopping;

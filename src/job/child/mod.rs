@@ -17,6 +17,7 @@
 mod capture;
 mod inner_jobs;
 mod launch;
+mod stand_in;
 mod targets;
 
 use std::collections::HashSet;
@@ -419,6 +420,7 @@ mod tests {
             path: Some("/usr/bin:/bin".into()),
             inherited: Inherited::now(SigSet::empty()),
             heir_of: None,
+            may_become_setsid: false,
         };
         let fault = Job::start(&spec, &[], clock::now()).expect_err("it is too late");
         assert_eq!(fault.kind, Unstarted::TooLate);

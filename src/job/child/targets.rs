@@ -45,7 +45,7 @@ impl Targets {
 
     /// Sends a signal to the first process if it is meant for one program, and otherwise to the group.
     pub(crate) fn forward(&self, sig: Sig) {
-        if matches!(sig, Sig::Usr1 | Sig::Usr2 | Sig::Alrm) {
+        if sig.is_for_one_process() {
             self.signal_leader(sig);
         } else {
             self.signal_group(sig.number());
