@@ -182,6 +182,22 @@ fn other_commands() {
 }
 
 #[test]
+fn hosts_and_summary() {
+    let store = TestStore::embedded();
+    call(&store, "run -k k --every 1h true").run().code(0);
+    let json = |line: &str| call(&store, line).arg("--json").run().code(0).json();
+
+    let hosts = json("hosts");
+    let name = hosts[0]["host"].as_str().expect("a host");
+    let facts = [
+        shape("hosts ", &hosts),
+        shape("hosts NAME ", &json(&format!("hosts {name}"))),
+        shape("history --summary ", &json("history --summary")),
+    ];
+    assert_unchanged("json-fleet", &facts.concat());
+}
+
+#[test]
 fn alert() {
     let store = TestStore::embedded();
     let job = call(&store, "run -k k --every 1h --keep-output");
