@@ -124,7 +124,7 @@ const SEE_LOG: &str = "see the server's log";
 const SEE_POOL: &str = "check the server and any connection pool in front of it";
 const LOGIN: &str = "check the user name and password";
 const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
-    (sslmode=require), or switch to scram-sha-256 in the server's pg_hba.conf";
+    (sslmode=verify-full), or switch to scram-sha-256 in the server's pg_hba.conf";
 
 /// Pgpool-II reports every failed login as an authentication failure. These texts in the error's
 /// detail identify an outage.

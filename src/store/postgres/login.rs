@@ -23,6 +23,9 @@ const REJECTED: Option<&str> = Some("28000");
 
 const UNBOUND: &str = "does not offer channel binding, but the channel_binding setting requires \
     it; the server must use scram-sha-256, and TLS with an RSA or ECDSA certificate";
+const UNVERIFIED: &str = "asks for the password in plain text, but its certificate has not been \
+    verified; set sslmode=verify-full and sslrootcert, or set sslmode=require to trust any server \
+    at that address, or switch to scram-sha-256 in the server's pg_hba.conf";
 const NO_DIRECT_TLS: &str = "the server does not respond to connections that start without TLS, \
     and dblock does not support sslnegotiation=direct; connect to PostgreSQL itself, or through a \
     proxy that supports sslnegotiation=postgres";
@@ -237,10 +240,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             open.send(|output| frontend::password_message(hash.as_bytes(), output))?;
         }
         Message::AuthenticationCleartextPassword => {
-            // The clouds' proxies listen on the loopback address, and add TLS themselves.
-            if !open.key.is_encrypted && !dial.peer.is_local() {
-                return Err(Fault::Unprotected);
-            }
+            check_may_send_plain_password(open, dial)?;
             let password = password?.as_bytes();
             open.send(|output| frontend::password_message(password, output))?;
         }
@@ -254,6 +254,22 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
         Message::AuthenticationOk => Ok(()),
         _ => Err(Fault::Invalid),
     }
+}
+
+/// Refuses a server that anybody on the network could have impersonated, unless the user has
+/// accepted that with `sslmode=require`. All other modes that require TLS also verify the server.
+fn check_may_send_plain_password(open: &Connection, dial: &Dial<'_>) -> Result<(), Fault> {
+    // The clouds' proxies listen on the loopback address, and add TLS themselves.
+    if dial.peer.is_local() {
+        return Ok(());
+    }
+    if !open.key.is_encrypted {
+        return Err(Fault::Unprotected);
+    }
+    if !dial.server.tls.is_required() {
+        return Err(unsuitable_server_fault(UNVERIFIED));
+    }
+    Ok(())
 }
 
 fn choose_channel_binding(

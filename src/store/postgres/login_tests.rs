@@ -293,10 +293,14 @@ fn messages_in_plain_text_do_not_count_once_tls_is_agreed() {
 }
 
 #[test]
-fn another_host_gets_a_cleartext_password_only_over_tls() {
+fn another_host_gets_a_cleartext_password_only_if_tls_is_verified_or_required() {
     let refused = Err("asks for the password in plain text without TLS");
+    let unverified = Err("its certificate has not been verified");
     for (parameters, tls, expected) in [
-        ("sslmode=prefer", Some(TlsServer::self_signed()), Ok(())),
+        ("", Some(TlsServer::self_signed()), unverified),
+        ("sslmode=allow", Some(TlsServer::self_signed()), unverified),
+        ("sslmode=prefer", Some(TlsServer::self_signed()), unverified),
+        ("sslmode=require", Some(TlsServer::self_signed()), Ok(())),
         ("sslmode=prefer", None, refused),
         ("sslmode=disable", Some(TlsServer::self_signed()), refused),
     ] {
