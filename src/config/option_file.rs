@@ -8,6 +8,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::{fs, io};
 
 use thiserror::Error;
@@ -23,11 +24,14 @@ const REPEATED_INCLUDE_MARKER: &str = "is not read again";
 /// How many options all files together may have.
 const MAX_SETTINGS: usize = 100_000;
 
+/// How large all files together may be. A file counts each time that it is included.
+const MAX_BYTES: usize = 8 << 20;
+
 /// An option in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// Its group.
-    pub group: Vec<u8>,
+    /// Its group. All of its options share the name, which may be megabytes long.
+    pub group: Arc<[u8]>,
     /// Its name, as written.
     pub name: Vec<u8>,
     /// Its value, or `None` without a `=`.
@@ -47,6 +51,7 @@ pub struct Found {
     pub files: Vec<PathBuf>,
     /// Messages about ignored files.
     pub left_out: Vec<String>,
+    bytes_read: usize,
 }
 
 /// An error that stops MySQL's clients, too.
@@ -107,6 +112,15 @@ impl Found {
         };
         self.files.push(path.to_owned());
 
+        self.bytes_read += text.len();
+        if self.bytes_read > MAX_BYTES {
+            let why = format!(
+                "the option files are larger than {} MiB in total; check their includes",
+                MAX_BYTES >> 20
+            );
+            return Err(unreadable_error(path)(io::Error::other(why)));
+        }
+
         let mut group = None;
         for (line, text) in (1..).zip(text.split(|&byte| byte == b'\n')) {
             let wrong = |wrong| OptionFileError::Syntax {
@@ -118,19 +132,19 @@ impl Found {
                 [] | [b'#' | b';', ..] => {}
                 [b'!', directive @ ..] => self.include(trim(directive), depth + 1, &wrong)?,
                 [b'[', rest @ ..] => match split_once(rest, |byte| byte == b']') {
-                    (name, Some(_)) => group = Some(trim_end(name)),
+                    (name, Some(_)) => group = Some(Arc::from(trim_end(name))),
                     (_, None) => return Err(wrong("missing ']' after the group name")),
                 },
                 _ if self.settings.len() >= MAX_SETTINGS => {
                     return Err(wrong("the option files have more than 100000 options"));
                 }
                 option => {
-                    let Some(group) = group else {
+                    let Some(group) = &group else {
                         return Err(wrong("an option precedes the first [group]"));
                     };
                     let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
                     self.settings.push(Setting {
-                        group: group.to_owned(),
+                        group: Arc::clone(group),
                         name: trim(name).to_owned(),
                         value: value.map(unquoted),
                         file: path.to_owned(),
@@ -312,7 +326,11 @@ mod tests {
             let value = setting
                 .value
                 .map_or("-".to_owned(), |value| format!("={}", text(value)));
-            format!("{}.{}{value}", text(setting.group), text(setting.name))
+            format!(
+                "{}.{}{value}",
+                text(setting.group.to_vec()),
+                text(setting.name)
+            )
         };
         Ok(found.settings.into_iter().map(shown).collect())
     }

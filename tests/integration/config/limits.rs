@@ -30,6 +30,27 @@ fn endless_file_is_refused_under_a_cap_on_memory() {
 }
 
 #[test]
+fn option_files_are_limited_in_total() {
+    let store = TestStore::embedded();
+    // Each of the options belongs to a group with a name of 3 MB.
+    let part = format!("[{}]\n{}", "g".repeat(3_000_000), "a\n".repeat(1000));
+    fs::write(store.file("part"), part).expect("a file");
+    let show = |includes| {
+        let include = format!("!include {}\n", store.file("part").display());
+        fs::write(store.file("my.cnf"), include.repeat(includes)).expect("a file");
+        let file = store.file("my.cnf");
+        Dblock::shell(&format!(
+            "ulimit -v 300000; {SHOW} --defaults-file {}",
+            file.display()
+        ))
+        .run()
+    };
+
+    show(2).code(0);
+    show(900).code(78).one_line(&["larger than 8 MiB in total"]);
+}
+
+#[test]
 fn pipe_needs_a_writer_which_may_be_slow() {
     let store = TestStore::embedded();
     let pipe = store.file("pipe");
