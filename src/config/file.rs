@@ -21,7 +21,7 @@ use super::sourced::{ConfigError, Sourced, invalid_value, unknown_name_message};
 use crate::cli::StoreArgs;
 use crate::durations;
 use crate::lock::Key;
-use crate::store::AnyField;
+use crate::store::{Address, AnyField};
 use crate::system::files::{expand_home, read_string};
 
 /// The configuration file for all users of a host.
@@ -448,6 +448,26 @@ impl ConfigFile {
                 layer.fields.insert(field, text, &entry.origin);
             }
         }
+    }
+
+    /// Returns whether the file's password may be sent to a store. It belongs to the kind of store
+    /// in the file's own URL.
+    pub(super) fn shares_password_with(&self, address: &Address) -> bool {
+        self.get("url")
+            .is_none_or(|url| url.text.trim().is_empty() || address.is_same_kind_as(&url.text))
+    }
+
+    /// Returns the advice for a refused login, if the file's password was not sent to this store.
+    pub(super) fn withheld_password_advice(&self, address: &Address) -> Option<String> {
+        let entry = self.password_source().ok()??;
+        if self.shares_password_with(address) {
+            return None;
+        }
+        Some(format!(
+            "'{}' ({}) is only for the kind of store in that file's url, so set \
+             DBLOCK_PASSWORD_FILE, or choose another file with --config",
+            entry.name, entry.origin
+        ))
     }
 
     /// Returns the setting that gives the password. Fails if there are several.

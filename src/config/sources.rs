@@ -62,8 +62,8 @@ pub(crate) fn advice_for_no_store(line: &str) -> Option<&str> {
 /// The command line, the environment and the configuration file of one command.
 #[derive(Clone)]
 pub(crate) struct Sources {
-    args: StoreArgs,
-    environment: Environment,
+    pub(super) args: StoreArgs,
+    pub(super) environment: Environment,
     /// Read on first use: `dblock check` in a job must work without access to it.
     file: OnceLock<SharedFile>,
     reads_password: bool,
@@ -140,17 +140,23 @@ impl Sources {
         secret::read_password(path, &entry.origin).map(drop)
     }
 
-    /// Returns whether the URL or a variable gives the password, so that no password file is read.
+    /// Returns whether no password file is read: the URL or a variable gives the password, or the
+    /// only such file is for another kind of store.
     pub(crate) fn overrides_password_files(&self) -> bool {
         let is_set = |name| self.environment.get(name).is_some();
-        let is_in_url = matches!(
-            self.resolve_address(&mut Layer::default()),
-            Ok(Some(url)) if url.value.fields.has(Field::Password)
-        );
+        let (is_in_url, is_other_kind) =
+            match (self.resolve_address(&mut Layer::default()), self.file()) {
+                (Ok(Some(url)), Ok(file)) => (
+                    url.value.fields.has(Field::Password),
+                    !file.shares_password_with(&url.value),
+                ),
+                _ => (false, false),
+            };
+        let skips_configured_file = is_other_kind || is_set("DBLOCK_PASSWORD_COMMAND");
 
         is_in_url
             || is_set("DBLOCK_PASSWORD")
-            || (is_set("DBLOCK_PASSWORD_COMMAND") && !is_set("DBLOCK_PASSWORD_FILE"))
+            || (skips_configured_file && !is_set("DBLOCK_PASSWORD_FILE"))
     }
 
     /// Describes how the command line and the environment choose a store. It reads no file, and has
@@ -195,7 +201,9 @@ impl Sources {
             own = own.or(environment.password_layer()?);
         }
         let mut from_file = file.layer(has_login)?;
-        if reads_password
+        if !file.shares_password_with(&address.value) {
+            from_file.fields.unset(Field::Password);
+        } else if reads_password
             && let Some(source) = file.password_source()?
             && !own.fields.has(Field::Password)
         {
@@ -237,8 +245,12 @@ impl Sources {
             None if address.login() != Login::None => self.login_source_if_rereadable(&merged),
             None => None,
         };
-        if let Some(message) = file.misplaced_login_setting() {
-            address.fields.refusal_advice = RefusalAdvice::MisplacedSetting(message);
+        let mut unused_setting = file.misplaced_login_setting();
+        if unused_setting.is_none() && !address.fields.has(Field::Password) {
+            unused_setting = file.withheld_password_advice(&address);
+        }
+        if let Some(message) = unused_setting {
+            address.fields.refusal_advice = RefusalAdvice::UnusedSetting(message);
         }
 
         let mut warnings = merged.warnings.clone();

@@ -44,10 +44,8 @@ impl Address {
             return Err(error_with_expected_forms("not a store URL"));
         };
         let scheme = &*canonical_scheme(written_scheme);
-        let mut address = Self::for_first_matching_kind(|backend| {
-            backend.scheme == scheme || backend.tls_scheme == Some(scheme)
-        })
-        .ok_or_else(|| error_with_expected_forms("unknown scheme"))?;
+        let mut address = Self::for_first_matching_kind(|backend| backend.has_scheme(scheme))
+            .ok_or_else(|| error_with_expected_forms("unknown scheme"))?;
         if address.backend.tls_scheme == Some(scheme) {
             // The URL's own ssl-mode overrides this.
             let mode = "verify-identity";
@@ -87,6 +85,16 @@ impl Address {
             }
         }
         Ok(format!("{place}?{}", others.join("&")))
+    }
+
+    /// Returns whether a URL names the same kind of store as this address, valid or not.
+    pub(crate) fn is_same_kind_as(&self, url: &str) -> bool {
+        let url = trim_url(url);
+        if Self::is_libpq_connection_string(url) {
+            return self.backend.has_scheme("postgres");
+        }
+        url.split_once(':')
+            .is_some_and(|(scheme, _)| self.backend.has_scheme(&canonical_scheme(scheme)))
     }
 
     /// Returns whether a text is a connection string of libpq, such as `host=db dbname=ops`.

@@ -96,6 +96,10 @@ impl StoreKind {
         driver: None,
     };
 
+    pub(super) fn has_scheme(&self, scheme: &str) -> bool {
+        self.scheme == scheme || self.tls_scheme == Some(scheme)
+    }
+
     pub(super) fn driver(&self) -> Result<&Driver, UrlError> {
         self.driver.as_ref().ok_or_else(|| {
             let feature = self.scheme;

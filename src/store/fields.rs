@@ -50,8 +50,8 @@ pub(crate) enum RefusalAdvice {
     /// The store's own advice, which is about dblock's settings.
     #[default]
     Settings,
-    /// A message about a line of the configuration file that has no effect where it stands.
-    MisplacedSetting(String),
+    /// A message about a line of the configuration file that has no effect on this login.
+    UnusedSetting(String),
     /// A program has given the URL and the password, and no settings are read.
     Library,
 }

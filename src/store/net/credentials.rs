@@ -96,7 +96,7 @@ impl Keyring {
     pub(super) fn explain_refusal(&self, refusal: String) -> String {
         match &self.refusal_advice {
             RefusalAdvice::Settings => refusal,
-            RefusalAdvice::MisplacedSetting(message) => {
+            RefusalAdvice::UnusedSetting(message) => {
                 format!("{}; {message}", without_advice_to_set_password(&refusal))
             }
             RefusalAdvice::Library => with_advice_for_library(&refusal),
