@@ -437,6 +437,7 @@ impl Lock {
             idle: wanted.ttl.get(),
             queue: true,
             history: self.client.history,
+            reliance: store::Reliance::Lease,
         };
         let store = self.client.endpoint.open(limits);
         lease::acquire(wanted, plan, store, self.cancel.clone())

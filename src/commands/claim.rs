@@ -19,7 +19,7 @@ use crate::lock::{Cause, Claimant, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl
 use crate::output::{self, Console, sentences};
 use crate::records::Condition;
 use crate::schedule::ScheduledStart;
-use crate::store::{Limits, StoreError, phrases};
+use crate::store::{Limits, Reliance, StoreError, phrases};
 use crate::system::clock::Tick;
 use crate::system::signals::{Relay, Sig};
 use crate::system::{clock, signals};
@@ -44,6 +44,7 @@ pub(super) struct Claim {
     pub note: Option<String>,
     pub busy_exit: u8,
     pub is_service: bool,
+    reliance: Reliance,
     queues: bool,
     has_wait_option: bool,
 }
@@ -81,6 +82,7 @@ impl Claim {
             note: args.note.clone(),
             busy_exit: args.busy_exit,
             is_service: false,
+            reliance: Reliance::Lease,
             queues: args.wake == WakeArg::Auto,
             has_wait_option: args.no_wait || args.wait.is_some(),
         }
@@ -91,6 +93,14 @@ impl Claim {
         self.condition = condition;
         if condition == Some(Condition::Once) && !self.has_wait_option {
             self.wait_limit = WaitLimit::Forever;
+        }
+        self
+    }
+
+    /// Demands a store that still knows of the run after a crash.
+    pub(super) fn durable_if(mut self, is_durable: bool) -> Self {
+        if is_durable {
+            self.reliance = Reliance::DurableRecord;
         }
         self
     }
@@ -126,6 +136,7 @@ impl Claim {
             idle: self.ttl.get(),
             queue: self.queues,
             history: settings.history,
+            reliance: self.reliance,
         });
 
         // The store connects while the handlers are installed.

@@ -22,6 +22,8 @@ pub(super) struct Session {
     pub(super) sources: Sources,
     /// The capability that the store must have, and the option that requires it.
     need: Option<(&'static str, Requirement)>,
+    /// Whether the command takes a lock, which has to be in the store of the enclosing job.
+    takes_lock: bool,
     replica_reads: ReplicaReads,
     /// The warning that the last answer came from a replica.
     pub(super) replica_warning: Option<String>,
@@ -79,6 +81,7 @@ impl Session {
         let mut session = Self::from_store_args(invocation.store(), sources);
         session.console.reviews_input = is_config_or_doctor(invocation);
         session.need = required_capability(invocation);
+        session.takes_lock = matches!(invocation, Invocation::Run(_) | Invocation::Acquire(_));
         session.replica_reads = replica_reads(invocation);
         session
     }
@@ -89,6 +92,7 @@ impl Session {
             console: console_for(args),
             sources,
             need: None,
+            takes_lock: false,
             replica_reads: ReplicaReads::Never,
             replica_warning: None,
             redraws: false,
@@ -125,6 +129,9 @@ impl Session {
         if self.settings.is_none()
             && let Some(settings) = self.sources.settings()?
         {
+            if self.takes_lock {
+                self.sources.check_fallback_store(&settings)?;
+            }
             self.print_settings_warnings(&settings)?;
             if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));
@@ -132,6 +139,15 @@ impl Session {
             self.settings = Some(Arc::new(settings));
         }
         Ok(self.settings.as_deref())
+    }
+
+    /// Returns the variable that a job gets in place of `DBLOCK_URL`, if that is set.
+    pub(super) fn withheld_url_variable(
+        &mut self,
+    ) -> Result<Option<(&'static str, String)>, ConfigError> {
+        self.settings_if_any()?;
+        let settings = self.settings.as_deref();
+        Ok(settings.and_then(|settings| self.sources.withheld_url_variable(settings)))
     }
 
     fn print_settings_warnings(&self, settings: &Settings) -> Result<(), ConfigError> {

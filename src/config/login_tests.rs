@@ -416,3 +416,69 @@ fn a_password_file_is_opened_only_if_no_stronger_source_has_the_password() {
     );
     home.assert_refused(&with_password, &[], "has both");
 }
+
+#[test]
+fn the_password_of_a_file_is_only_for_the_kind_of_store_in_its_url() {
+    let home = Home::new();
+    home.write("password", "s3cret");
+    let redis = "redis://db.a.test";
+
+    for setting in [
+        "password = 's3cret'",
+        "password-file = '$DIR/password'",
+        "password-command = 'echo s3cret'",
+    ] {
+        for (in_file, used, is_sent) in [
+            (Some(MYSQL), "mariadb://other.a.test/ops", true),
+            (Some(MYSQL), redis, false),
+            (Some(MYSQL), POSTGRES, false),
+            (Some("host=db.a.test dbname=ops"), POSTGRES, true),
+            (Some("valkeys://other.a.test?invalid"), redis, true),
+            (Some("sqlite:/locks.db"), MYSQL, false),
+            (Some("nonsense"), redis, false),
+            (None, redis, true),
+        ] {
+            let url = in_file
+                .map(|url| format!("url = '{url}'"))
+                .unwrap_or_default();
+            home.write("config.toml", &format!("{url}\n{setting}"));
+
+            let settings = home.settings(used, &[]);
+            let case = format!("{setting}, {url}, {used}");
+            assert_eq!(
+                settings.address.fields.has(Field::Password),
+                is_sent,
+                "{case}"
+            );
+            assert!(is_sent || settings.password_command.is_none(), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_withheld_url_matches_the_same_store_however_it_is_written() {
+    let home = Home::new();
+    for (withheld, in_file, is_same) in [
+        (
+            MYSQL,
+            "mariadb://other:pw@DB.a.test:3306/ops?ssl-mode=required",
+            true,
+        ),
+        ("mysql://a,b/ops", "mysql://b,a/ops", true),
+        ("redis://a/0", "redis://a?settle=30s", true),
+        (MYSQL, "mysql://jobs@db.a.test/other", false),
+        (MYSQL, "mysql://jobs@db.a.test:3307/ops", false),
+        (MYSQL, "postgres://jobs@db.a.test:3306/ops", false),
+        ("redis://a/1", "redis://a", false),
+    ] {
+        home.write("config.toml", &format!("url = '{in_file}'"));
+        let (name, value) = home
+            .sources(withheld, &[])
+            .withheld_url_variable(&home.settings(withheld, &[]))
+            .expect("a variable");
+
+        let inner = home.sources("", &[(name, &value)]);
+        let verdict = inner.check_fallback_store(&home.settings("", &[]));
+        assert_eq!(verdict.is_ok(), is_same, "{withheld}, {in_file}");
+    }
+}

@@ -11,6 +11,7 @@
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and its enclosing jobs |
+//! | `withheld_url.rs` | the store of a nested run that has not inherited `DBLOCK_URL` |
 //! | `lints.rs`, `command_lints.rs`, `key_lints.rs` | advice about likely mistakes in settings, command lines and keys |
 //! | `rotation.rs` | passwords that change between logins |
 //! | `secret.rs`, `access.rs` | protecting the password of the store; file permissions |
@@ -38,6 +39,7 @@ mod secret;
 mod settings;
 mod sourced;
 mod sources;
+mod withheld_url;
 
 pub(crate) use caller::{
     claimant, command_for_job_id, is_command_recorded_unchanged, machine_fingerprint, outer_leases,

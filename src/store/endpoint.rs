@@ -34,6 +34,19 @@ pub struct Limits {
     pub queue: bool,
     /// Whether the ends of leases are recorded in the history.
     pub history: bool,
+    /// What the caller is going to rely on.
+    pub reliance: Reliance,
+}
+
+/// What a caller relies on, so that a store which cannot provide it fails at the first call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reliance {
+    /// Nothing is known in advance. The caller may only want to read.
+    Unknown,
+    /// A lease.
+    Lease,
+    /// A lease, and a record of the run that survives a crash of the server, as for `--once`.
+    DurableRecord,
 }
 
 impl Limits {
@@ -46,6 +59,7 @@ impl Limits {
             idle: Duration::ZERO,
             queue: true,
             history: true,
+            reliance: Reliance::Unknown,
         }
     }
 }

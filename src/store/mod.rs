@@ -101,7 +101,7 @@ pub(crate) use backends::{Login, fence, offers, refusal};
 pub(crate) use capabilities::{Capabilities, Feature, Requirement};
 pub(crate) use contract::{Amendment, Backend, Canceller, WAITER_FORGOTTEN};
 pub(crate) use declarations::Declarations;
-pub(crate) use endpoint::{Endpoint, Limits, ReplicaReads};
+pub(crate) use endpoint::{Endpoint, Limits, Reliance, ReplicaReads};
 pub(crate) use field::{AnyField, Extra, Field};
 pub(crate) use fields::{Fields, LoginSource, RefusalAdvice};
 pub(crate) use finding::{

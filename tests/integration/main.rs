@@ -64,6 +64,7 @@ mod store {
     mod connections;
     mod contract;
     mod cost;
+    mod endless_answers;
     mod ensembles;
     mod etcd;
     mod failover;

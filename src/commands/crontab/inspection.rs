@@ -294,7 +294,11 @@ fn group_by_launch<'a>(
             .or_insert_with(|| may_have_password_command(launch, machine));
 
         let identity = launch.store_identity(has_command);
-        let (_, indices) = groups.entry(identity).or_insert((launch, Vec::new()));
+        let (tested, indices) = groups.entry(identity).or_insert((launch, Vec::new()));
+        // The store is tested once, so that has to be for the line that demands the most of it.
+        if launch.needs_durable_record {
+            *tested = launch;
+        }
         indices.push(index);
     }
     groups.into_values().collect()
@@ -324,7 +328,11 @@ fn examine_store(
         return Err(NoStore.into());
     };
 
-    let mut store = settings.endpoint.open(trial::store_limits(settings));
+    let mut limits = trial::store_limits(settings);
+    if launch.needs_durable_record {
+        limits.reliance = store::Reliance::DurableRecord;
+    }
+    let mut store = settings.endpoint.open(limits);
     retry::retry_until(settings.connect_timeout, |_| trial::run_trial(&mut *store))?;
 
     let has_history =

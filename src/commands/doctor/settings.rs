@@ -19,6 +19,7 @@ pub(super) fn findings(sources: &Sources, has_login: bool) -> Result<Vec<Finding
     if has_login {
         findings.extend(check_overridden_password_file(sources));
     }
+    findings.extend(check_fallback_store(sources));
 
     for why in settings_errors_for_all_keys(sources) {
         findings.push(Finding::warning(
@@ -62,6 +63,16 @@ fn check_overridden_password_file(sources: &Sources) -> Option<Finding> {
         problem,
         "you use another password, but cron's jobs may need this file",
         "make sure that the user who runs the jobs can read the file",
+    ))
+}
+
+fn check_fallback_store(sources: &Sources) -> Option<Finding> {
+    let fallback = sources.conflicting_fallback_store()?;
+    Some(Finding::warning(
+        SETTINGS,
+        format!("DBLOCK_URL overrides a different store ({fallback})"),
+        "a job does not inherit DBLOCK_URL, so a 'dblock run' inside a job exits with 78",
+        "if you nest runs, add --pass-credentials to the outer one",
     ))
 }
 

@@ -32,6 +32,8 @@ pub(super) struct Epilogue {
     pub on_success: Option<OsString>,
     /// The variables that neither the job nor a hook may see.
     pub hidden: &'static [&'static str],
+    /// The variable that the job and the hooks get in place of a hidden `DBLOCK_URL`.
+    pub withheld_url: Option<(&'static str, String)>,
 }
 
 pub(super) enum Hook {
@@ -136,6 +138,7 @@ impl Epilogue {
             ("DBLOCK_OUTCOME", call.outcome.to_owned()),
             ("DBLOCK_REASON", call.reason.unwrap_or_default().to_owned()),
         ]);
+        variables.extend(self.withheld_url.clone());
 
         let result = RunningHook::start(command, self.hidden, &variables)
             .and_then(|hook| await_hook(hook, events));

@@ -50,8 +50,12 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let console = session.console;
     let store_choice = session.sources.describe_store_choice();
     let outers = config::outer_leases()?;
+    let withheld_url = session.withheld_url_variable()?;
     let settings = session.settings_if_any()?;
-    let spec = RunSpec::new(args, settings);
+    let mut spec = RunSpec::new(args, settings);
+    if !args.pass_credentials {
+        spec.epilogue.withheld_url = withheld_url;
+    }
     let claim = &spec.claim;
     let epilogue = &spec.epilogue;
 
@@ -171,7 +175,7 @@ fn exec_under_enclosing_lease(
 
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
     let job = spec.job_spec(Inherited::now(mask));
-    let fault = child::replace(&job, &job_variables(record, place));
+    let fault = child::replace(&job, &job_variables(spec, record, place));
 
     // `replace` returns only if the command could not be started.
     let outcome = Outcome::NotStarted(fault);

@@ -458,7 +458,7 @@ impl<'a> Runner<'a> {
             place: Some(*place),
         });
 
-        let mut variables = job_variables(&self.record, place);
+        let mut variables = job_variables(self.spec, &self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
         for (name, value) in
             DueTimes::from_start(self.setup.scheduled_start.as_ref()).env_variables()
@@ -625,6 +625,7 @@ fn grant_variables(grant: &Grant) -> Vec<(&'static str, String)> {
 
 /// Returns the variables that describe a job's lease.
 pub(super) fn job_variables(
+    spec: &RunSpec,
     record: &LeaseFacts,
     place: &LeaseFileLocation,
 ) -> Vec<(String, String)> {
@@ -634,6 +635,7 @@ pub(super) fn job_variables(
         ("DBLOCK_TTL_MS", to_millis(record.ttl).to_string()),
         ("DBLOCK_LEASE", place.path().display().to_string()),
     ]);
+    variables.extend(spec.epilogue.withheld_url.clone());
 
     variables
         .into_iter()

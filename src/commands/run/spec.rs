@@ -291,6 +291,7 @@ fn claim_from(args: &RunOptions, kill_after: Duration) -> Claim {
 
     let mut claim = Claim::new(&args.lock, Kind::Run)
         .with_condition(condition)
+        .durable_if(condition.is_some() || args.at_most_once)
         .shared_if(args.shared)
         .service_if(args.service);
     claim.time_limit = args.timeout.map(|timeout| TimeLimit {
@@ -338,6 +339,7 @@ fn epilogue_from(args: &RunOptions, settings: Option<&config::Settings>) -> Epil
         } else {
             config::credential_variables(settings)
         },
+        withheld_url: None,
     }
 }
 

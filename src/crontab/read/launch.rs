@@ -32,6 +32,8 @@ pub(crate) struct Launch<'a> {
     pub store: StoreArgs,
     /// `None` is the default, which every store supports.
     pub ttl: Option<Ttl>,
+    /// Whether the line has `--once`, `--order` or `--at-most-once`.
+    pub needs_durable_record: bool,
     variables: Variables<'a>,
     format: Format,
 }
@@ -74,7 +76,11 @@ impl<'a> Launch<'a> {
             words.push(format!("--ttl={ttl}"));
         }
 
-        Self::with_options(job, &locked.program.text, words)
+        let mut launch = Self::with_options(job, &locked.program.text, words)?;
+        launch.needs_durable_record = ["once", "order", "at-most-once"]
+            .iter()
+            .any(|name| locked.option(name).is_some());
+        Some(launch)
     }
 
     /// Returns the launch that a job would have with these options for the store.
@@ -93,6 +99,7 @@ impl<'a> Launch<'a> {
             program: "dblock".to_owned(),
             store: store.clone(),
             ttl: None,
+            needs_durable_record: false,
             variables: table.variables.clone(),
             format: table.format,
         }
@@ -116,6 +123,7 @@ impl<'a> Launch<'a> {
             program: program.to_owned(),
             store,
             ttl,
+            needs_durable_record: false,
             variables: job.variables.clone(),
             format: job.format,
         })

@@ -38,6 +38,9 @@ pub(super) struct GatewayError {
     message: String,
 }
 
+/// How many bytes to keep of an answer that is not an error of etcd's own.
+const MAX_QUOTED: usize = 4096;
+
 impl GatewayError {
     /// Returns the refusal in an answer, if it is one. A stream has its error in an object
     /// on its last line, possibly after it has begun with status 200.
@@ -52,7 +55,7 @@ impl GatewayError {
         let error = if nested.is_object() { nested } else { &json };
 
         let code = error["code"].as_i64().or(error["grpc_code"].as_i64());
-        let text = String::from_utf8_lossy(body);
+        let text = String::from_utf8_lossy(&body[..body.len().min(MAX_QUOTED)]);
         Some(Self {
             status,
             code: code.and_then(|code| code.try_into().ok()).unwrap_or(0),

@@ -9,9 +9,13 @@ use ureq_proto::http::{Request, header};
 use ureq_proto::{BodyMode, Error};
 
 use crate::store::Secret;
+use crate::store::net::{Allowance, Oversized};
 
 /// Room for the fixed part of a request's head.
 const HEAD_CAPACITY: usize = 1024;
+
+/// The longest head of an answer. A head is parsed from its start each time that more of it arrives.
+const MAX_HEAD: usize = 1 << 20;
 
 /// An answer whose body is read piece by piece.
 #[derive(Debug)]
@@ -22,6 +26,7 @@ pub(super) struct HttpResponse {
     body: Option<Call<RecvBody>>,
     /// Received bytes that are not parsed yet.
     input: Vec<u8>,
+    allowance: Allowance,
 }
 
 /// Sends a JSON text, and reads the head of the answer.
@@ -75,6 +80,9 @@ fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result
         if let Some(answer) = answer {
             break answer;
         }
+        if input.len() > MAX_HEAD {
+            return Err(Oversized::Bytes(MAX_HEAD).into());
+        }
         if used == 0 && !receive(stream, &mut input)? {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -94,7 +102,17 @@ fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result
         date,
         body,
         input,
+        allowance: Allowance::default(),
     })
+}
+
+/// Counts the elements and members in a piece of JSON, by the characters that precede them. Keys and
+/// values are in Base64, which has none of these.
+fn count_json_elements(piece: &[u8]) -> usize {
+    piece
+        .iter()
+        .filter(|byte| matches!(byte, b'[' | b'{' | b','))
+        .count()
 }
 
 fn invalid_response(_: Error) -> io::Error {
@@ -123,6 +141,8 @@ impl HttpResponse {
                 .read(&self.input, &mut piece)
                 .map_err(invalid_response)?;
             self.input.drain(..used);
+            self.allowance
+                .add_elements(count_json_elements(&piece[..length]))?;
             to.extend(&piece[..length]);
 
             if length > 0 {

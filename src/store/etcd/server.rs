@@ -13,7 +13,7 @@ use crate::lock::{Key, Owner};
 use crate::store::kv::{
     CellChange, ChangeOutcome, Countdown, Freshness, KvBackend, Mutation, Snapshot,
 };
-use crate::store::net::{Dialer, Server};
+use crate::store::net::{self, Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 
 /// The page size for listing etcd's keys.
@@ -169,6 +169,10 @@ impl KvBackend for EtcdBackend {
                 return Err(StoreError::Unavailable(text.to_owned()));
             }
             pairs.extend(range.kvs);
+            if pairs.len() > net::MAX_ELEMENTS {
+                let text = net::Oversized::Elements.message(&self.0.dialer.server);
+                return Err(StoreError::Unavailable(text));
+            }
 
             let all = keys::parse_snapshots(&pairs, self.0.now());
             // The last key may not be complete.

@@ -71,7 +71,9 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
     };
 
     let why = match cause.kind() {
-        _ if is_timeout(cause) => return net::connection_lost(server, cause),
+        _ if is_timeout(cause) || net::Oversized::find(cause).is_some() => {
+            return net::connection_lost(server, cause);
+        }
         ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe | ErrorKind::Other => {
             "connection closed \
             unexpectedly"

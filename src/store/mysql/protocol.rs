@@ -29,7 +29,7 @@ use super::database::Database;
 use super::error::CLEAR_TEXT;
 use super::public_key::{self, ServerKey};
 use super::server_proof;
-use crate::store::net::{Dial, Peer, Server, Stream};
+use crate::store::net::{Allowance, Dial, Peer, Server, Stream};
 use crate::store::sql::{StatementResult, TextRow};
 use crate::store::tls::Certificate;
 use crate::system::clock::{self, Tick};
@@ -129,6 +129,10 @@ impl PacketStream {
         let is_unverified =
             self.is_trial && Certificate::new(der).is_none_or(|read| read.is_self_issued());
         is_unverified.then_some(der)
+    }
+
+    fn allowance(&mut self) -> &mut Allowance {
+        self.framed.get_mut().allowance()
     }
 
     /// Reads a packet, and returns an ERR packet as an error.
@@ -430,6 +434,10 @@ impl Connection {
             return Ok(None);
         }
 
+        self.packets
+            .allowance()
+            .add_elements(1)
+            .map_err(stream_error)?;
         let packet = self.packets.read()?;
         let (result, status) = match packet[0] {
             0 => {
@@ -471,6 +479,10 @@ impl Connection {
                 return Ok((result, end.into_inner().status_flags()));
             }
 
+            self.packets
+                .allowance()
+                .add_row(columns.len())
+                .map_err(stream_error)?;
             let row: RowDeserializer<(), Text> = ParseBuf(&packet).parse(Arc::clone(&columns))?;
             result.rows.push(TextRow {
                 names: Arc::clone(&names),
@@ -484,6 +496,12 @@ impl Connection {
     }
 
     fn read_columns(&mut self, count: u64) -> Result<Arc<[Column]>> {
+        let count = usize::try_from(count).unwrap_or(usize::MAX);
+        self.packets
+            .allowance()
+            .add_elements(count)
+            .map_err(stream_error)?;
+
         let mut columns = Vec::new();
         for _ in 0..count {
             let packet = self.packets.read()?;

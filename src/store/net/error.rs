@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
 
+use super::allowance::Oversized;
 use super::server::Server;
 use super::server_address::ServerAddress;
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
@@ -72,7 +73,9 @@ pub(crate) fn is_timeout(error: &io::Error) -> bool {
 
 /// Returns the error for a connection that broke during an exchange.
 pub(crate) fn connection_lost(server: &impl Display, error: &io::Error) -> StoreError {
-    Unavailable(if is_timeout(error) {
+    Unavailable(if let Some(limit) = Oversized::find(error) {
+        limit.message(server)
+    } else if is_timeout(error) {
         format!("no answer from {server} before the timeout")
     } else {
         format!("lost the connection to {server}: {}", describe(error))
@@ -81,6 +84,10 @@ pub(crate) fn connection_lost(server: &impl Display, error: &io::Error) -> Store
 
 /// Returns the error for a connection that broke during the login.
 pub(crate) fn login_error(server: &impl Display, error: &io::Error) -> StoreError {
+    if let Some(limit) = Oversized::find(error) {
+        return Unreachable(limit.message(server));
+    }
+
     let why = describe(error);
     let tls = format!("cannot use TLS with {server}: {why}");
     match explain(error) {

@@ -7,9 +7,11 @@
 //! | `server.rs` | hosts, TLS and login together, and their endpoint |
 //! | `dialer.rs` | choosing a host, connecting, failing over |
 //! | `stream.rs`, `sleeper.rs` | a socket with a deadline, and cancelling a wait on it |
+//! | `allowance.rs` | the limits on the size of an answer |
 //! | `credentials.rs` | the user and the password, which may change between logins |
 //! | `error.rs` | messages for failed connections |
 
+mod allowance;
 mod credentials;
 mod dialer;
 mod error;
@@ -22,6 +24,7 @@ mod sleeper;
 mod stream;
 mod url;
 
+pub(super) use allowance::{Allowance, MAX_ELEMENTS, Oversized};
 pub(super) use dialer::{Dial, Dialer, has_spare_connections};
 pub(super) use error::{
     ConnectFailure, FailureKind, connection_lost, is_timeout, login_error, no_primary_message,

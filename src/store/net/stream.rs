@@ -10,11 +10,9 @@ use nix::sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockType, UnixAd
 use nix::sys::socket::{recv, setsockopt, sockopt};
 use rustls::ClientConnection;
 
+use super::allowance::Allowance;
 use super::server_address::Peer;
 use crate::system::clock::{self, Tick};
-
-/// Longest answer of a server in bytes, so that a hostile one cannot fill the memory.
-const LONGEST_ANSWER: u64 = 256 << 20;
 
 /// A connection to a server, in plain text until [`Stream::set_tls`].
 #[derive(Debug)]
@@ -29,8 +27,7 @@ struct Socket {
     /// May be a Unix socket, which takes the same calls.
     inner: TcpStream,
     deadline: Tick,
-    /// Number of bytes that may be read before the next exchange.
-    room: u64,
+    allowance: Allowance,
 }
 
 impl Stream {
@@ -53,7 +50,7 @@ impl Stream {
         let socket = Socket {
             inner,
             deadline,
-            room: LONGEST_ANSWER,
+            allowance: Allowance::default(),
         };
         // A server whose listen backlog was full may have dropped the connection while the client
         // waits for a greeting. A keepalive probe detects this.
@@ -69,7 +66,12 @@ impl Stream {
     /// Begins an exchange.
     pub(crate) fn set_deadline(&mut self, deadline: Tick) {
         self.socket.deadline = deadline;
-        self.socket.room = LONGEST_ANSWER;
+        self.socket.allowance = Allowance::default();
+    }
+
+    /// Returns the limits of the current answer, for its parser to count against.
+    pub(crate) fn allowance(&mut self) -> &mut Allowance {
+        &mut self.socket.allowance
     }
 
     /// Encrypts everything from now on. The handshake is part of the next write.
@@ -164,10 +166,7 @@ impl Read for Socket {
             self.inner.read(into)
         })?;
 
-        self.room = self
-            .room
-            .checked_sub(length as u64)
-            .ok_or_else(|| io::Error::other("the response is too long"))?;
+        self.allowance.add_bytes(length)?;
         Ok(length)
     }
 }
@@ -251,7 +250,7 @@ mod tests {
         let stream = Stream::connect(&peer, clock::now() + limit, limit);
         let mut stream = stream.expect("a connection");
         let read = io::copy(&mut stream, &mut io::sink()).expect_err("it is too long");
-        assert!(read.to_string().contains("too long"), "{read}");
+        assert!(read.to_string().contains("256 MiB"), "{read}");
         stream.set_deadline(clock::now() + limit);
         assert!(stream.read(&mut [0]).is_ok(), "the next answer has room");
     }

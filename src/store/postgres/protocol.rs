@@ -169,13 +169,17 @@ impl Connection {
                         .map(|field| Ok((field.name().to_owned(), field.type_oid())))
                         .unzip()
                         .map_err(invalid_message)?;
+                    self.stream.allowance().add_elements(column_names.len())?;
                     names = column_names.into();
                     types = column_types;
                 }
-                Message::DataRow(body) => rows.push(TextRow {
-                    names: Arc::clone(&names),
-                    values: row_values(&body, &types).ok_or(Fault::Invalid)?,
-                }),
+                Message::DataRow(body) => {
+                    self.stream.allowance().add_row(types.len())?;
+                    rows.push(TextRow {
+                        names: Arc::clone(&names),
+                        values: row_values(&body, &types).ok_or(Fault::Invalid)?,
+                    });
+                }
                 Message::NoticeResponse(body) => {
                     let notice = ServerError::read(body.fields())?;
                     if warning.is_none() && notice.is_warning {
@@ -188,6 +192,7 @@ impl Connection {
                         return Err(Fault::Unconfirmed(warning));
                     }
 
+                    self.stream.allowance().add_elements(1)?;
                     let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
                     results.push(StatementResult {
                         affected: count.unwrap_or(0),

@@ -1,11 +1,11 @@
 //! Commands on a connection, and the login.
 
-use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
+use std::io::{self, BufReader, Write as _};
 
-use redis::{Cmd, Parser, RedisError, Value, cmd};
+use redis::{Cmd, Value, cmd};
 
-use super::error;
 use super::health::{self, RedisOptions};
+use super::{answer, error};
 use crate::store::StoreError;
 use crate::store::net::{ConnectFailure, Dial, FailureKind, Server, Stream};
 
@@ -15,33 +15,15 @@ pub(super) fn exchange(stream: &mut Stream, commands: &[Cmd]) -> io::Result<Vec<
     stream.write_all(&packed)?;
     stream.flush()?;
 
-    // The parser would hide the cause of an error, such as a refused certificate.
-    let mut stream = BufReader::new(stream);
-    stream.fill_buf()?;
-
-    // The parser may read ahead, so the same one has to read all answers.
-    let mut parser = Parser::new();
-    commands
-        .iter()
-        .map(|_| parser.parse_value(&mut stream).map_err(io_error))
-        .collect()
+    let mut input = BufReader::new(stream);
+    commands.iter().map(|_| answer::read(&mut input)).collect()
 }
 
-fn io_error(error: RedisError) -> io::Error {
-    if error.is_timeout() {
-        ErrorKind::TimedOut.into()
-    } else if error.is_io_error() {
-        io::Error::new(ErrorKind::UnexpectedEof, "the server has closed it")
-    } else {
-        io::Error::new(ErrorKind::InvalidData, "the response is not from Redis")
-    }
-}
-
-/// Connects to a peer, and refuses one that cannot keep locks. Also returns its `run_id`.
+/// Connects to a peer, and refuses one that cannot keep locks. Also returns its `INFO`.
 pub(super) fn log_in(
     dial: &Dial<'_>,
     options: RedisOptions,
-) -> Result<(Stream, Option<String>), ConnectFailure> {
+) -> Result<(Stream, String), ConnectFailure> {
     let server = dial.server;
     let mut stream = dial.open()?;
     let answers = exchange(&mut stream, &login_commands(server, options))
@@ -70,10 +52,7 @@ pub(super) fn log_in(
     }
 
     stream.set_logged_in();
-    Ok((
-        stream,
-        health::info_value(&info, "run_id").map(str::to_owned),
-    ))
+    Ok((stream, info.into_owned()))
 }
 
 /// Returns `AUTH` and `SELECT` if they are needed, and then `INFO`.

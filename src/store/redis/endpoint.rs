@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::health::RedisOptions;
+use super::health::{self, RedisOptions};
 use super::server::RedisBackend;
 use crate::durations::duration;
 use crate::lock::Ttl;
@@ -45,9 +45,8 @@ const QUORUM_LIMIT: Duration = Duration::from_secs(1);
 
 fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
-    let options = parse_options(fields)?;
-    let is_quorum = fields.is_on(Field::Quorum)?;
-    if is_quorum && server.address.host_count() < 3 {
+    let options = parse_options(fields, server.address.host_count())?;
+    if options.is_quorum && server.address.host_count() < 3 {
         let why = "a quorum needs at least three servers to survive a failure: list three or five \
             hosts";
         return Err(fields.invalid_value(Field::Quorum, &why));
@@ -60,40 +59,43 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         settle => settle.clamp(Ttl::MIN, Ttl::MAX),
     };
 
-    let open = move |server, limits| open(server, options, is_quorum, limits);
+    let open = move |server, limits| open(server, options, limits);
     let mut endpoint = ServerEndpoint::new("redis", server, capabilities, open);
-    endpoint.is_quorum = is_quorum;
+    endpoint.is_quorum = options.is_quorum;
     Ok(endpoint)
 }
 
-fn parse_options(fields: &Fields) -> Result<RedisOptions, UrlError> {
+fn parse_options(fields: &Fields, hosts: usize) -> Result<RedisOptions, UrlError> {
     let settle = match fields.get(Settle) {
         Some(text) => duration(text)
             .map_err(|_| fields.invalid_value(Settle, &"must be a duration, such as 60s or 0s"))?,
         None => SETTLE,
     };
+    let is_quorum = fields.is_on(Field::Quorum)?;
+    let replicas = match parse_number(fields, Replicas)? {
+        Some(count) => health::Replicas::Given(count),
+        None if is_quorum => health::Replicas::Default(0),
+        None => health::Replicas::for_hosts(hosts),
+    };
+
     Ok(RedisOptions {
         settle,
-        database: number_or_zero(fields, Database)?,
-        replicas: number_or_zero(fields, Replicas)?,
+        database: parse_number(fields, Database)?.unwrap_or(0),
+        replicas,
+        is_quorum,
     })
 }
 
-fn number_or_zero(fields: &Fields, field: Field) -> Result<u32, UrlError> {
-    let Some(text) = fields.non_empty(field) else {
-        return Ok(0);
-    };
-    text.parse()
+fn parse_number(fields: &Fields, field: Field) -> Result<Option<u32>, UrlError> {
+    fields
+        .non_empty(field)
+        .map(str::parse)
+        .transpose()
         .map_err(|_| fields.invalid_value(field, &"must be a whole number, 0 or greater"))
 }
 
-fn open(
-    server: Server,
-    options: RedisOptions,
-    is_quorum: bool,
-    limits: Limits,
-) -> Box<dyn Backend> {
-    if !is_quorum {
+fn open(server: Server, options: RedisOptions, limits: Limits) -> Box<dyn Backend> {
+    if !options.is_quorum {
         return Box::new(KvStore::new(RedisBackend::new(server, options, limits)));
     }
 
@@ -119,17 +121,42 @@ mod tests {
     use super::*;
 
     #[test]
+    fn replicas_default_to_a_majority_of_the_hosts() {
+        use health::Replicas::{Default, Given, Undecided};
+        for (query, hosts, expected) in [
+            ("", 1, Default(0)),
+            ("", 2, Undecided),
+            ("replicas=", 2, Undecided),
+            ("replicas=0", 2, Given(0)),
+            ("", 3, Default(1)),
+            ("quorum=0", 3, Default(1)),
+            ("replicas=0", 3, Given(0)),
+            ("quorum", 3, Default(0)),
+            ("", 4, Default(2)),
+            ("", 5, Default(2)),
+            ("", 6, Default(3)),
+        ] {
+            let fields = Fields::of_url(URL.read(&format!("//h?{query}")).expect("a URL"));
+            let options = parse_options(&fields, hosts).expect("options");
+            assert_eq!(options.replicas, expected, "{hosts} hosts, {query:?}");
+        }
+    }
+
+    #[test]
     fn urls() {
         let fields = |rest| URL.read(rest).map(Fields::of_url);
         let server = |rest| build_endpoint(&fields(rest)?);
-        let options = |rest| parse_options(&fields(rest).expect("a URL")).expect("options");
+        let options = |rest| parse_options(&fields(rest).expect("a URL"), 1).expect("options");
         let five = server("//a,b,c,d,e?quorum").expect("a URL");
         assert!(five.hosts().is_empty(), "they are one store");
         assert_eq!(server("//a,b,c?quorum=0").expect("a URL").hosts().len(), 3);
         let url = "//me:pw@a,b:7/2?settle=10s&replicas=1";
         let all = server(url).expect("a URL");
         assert_eq!(format!("{all:?}"), "redis at a:6379, b:7");
-        assert_eq!((options(url).database, options(url).replicas), (2, 1));
+        assert_eq!(
+            (options(url).database, options(url).replicas.count()),
+            (2, 1)
+        );
         assert_eq!(all.offers().ttl[1], Duration::from_secs(10));
         let plain = options("//localhost");
         assert_eq!((plain.database, plain.settle), (0, SETTLE));

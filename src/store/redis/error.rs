@@ -88,6 +88,7 @@ pub(super) fn unanswered_login_error(server: &Server, error: &io::Error) -> Stor
     };
     match (net::login_error(server, error), error.kind()) {
         (lasting @ Denied(_), _) => lasting,
+        (too_large, _) if net::Oversized::find(error).is_some() => too_large,
         (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
             Unreachable(format!("{server} doesn't look like Redis: {advice}"))
         }

@@ -15,7 +15,7 @@ fn answers() {
         &samples,
         "*1\r\n|%1\r\n|:1\r\n|$-1\r\n|-ERR a\r\n",
         |input| {
-            let value = redis::Parser::new().parse_value(input).ok();
+            let value = super::answer::read(&mut &*input).ok();
             let pair = value.and_then(|value| redis::from_redis_value(value).ok());
             pair.is_some_and(|(name, text): (String, String)| {
                 parse_cell(&name, text.as_bytes()).is_some()

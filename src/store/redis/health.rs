@@ -3,10 +3,18 @@
 use std::time::Duration;
 
 use crate::store::finding::PERSISTENCE_CHECK;
-use crate::store::net::Dial;
+use crate::store::net::{Dial, Server};
 use crate::store::{Finding, StoreError, WRITABLE};
 
 const NO_EVICTION: &str = "set maxmemory-policy to noeviction, or use a separate Redis for locks";
+
+const CHOOSE_REPLICAS: &str = "add replicas=1 to the URL for safe locks (jobs then stop while \
+    either server is down), or replicas=0 to keep jobs running (a failover or a network split can \
+    then run a job twice)";
+
+/// Not "edit redis.conf and restart": Redis may then start with an empty append-only file.
+const MAKE_DURABLE: &str = "run 'CONFIG SET appendonly yes' and 'CONFIG REWRITE' on the server, or \
+    add a replica and set replicas=1 in the URL";
 
 /// The shortest `settle` that outlasts a planned failover. After `SENTINEL FAILOVER`, the old primary
 /// goes on renewing leases for about ten seconds.
@@ -18,8 +26,70 @@ pub(super) struct RedisOptions {
     pub(super) database: u32,
     /// How long the server grants nothing when it may have lost leases.
     pub(super) settle: Duration,
-    /// Number of replicas that must confirm a lease, and what a later start relies on.
-    pub(super) replicas: u32,
+    pub(super) replicas: Replicas,
+    /// Whether the server is one of several independent ones.
+    pub(super) is_quorum: bool,
+}
+
+/// How many replicas must confirm a lease, and what a later start relies on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Replicas {
+    /// The URL says so.
+    Given(u32),
+    /// The number follows from the hosts in the URL.
+    Default(u32),
+    /// The URL lists two hosts, for which no default is right. Nothing may be written.
+    Undecided,
+}
+
+impl Replicas {
+    /// Returns the default for a primary and its replicas.
+    pub(super) fn for_hosts(hosts: usize) -> Self {
+        match u32::try_from(hosts).unwrap_or(u32::MAX) {
+            2 => Self::Undecided,
+            hosts => Self::Default(majority_with_primary(hosts.saturating_sub(1))),
+        }
+    }
+
+    pub(super) fn count(self) -> u32 {
+        match self {
+            Self::Given(count) | Self::Default(count) => count,
+            Self::Undecided => 0,
+        }
+    }
+}
+
+/// Returns how many of the replicas form a majority together with their primary.
+fn majority_with_primary(replicas: u32) -> u32 {
+    replicas.div_ceil(2)
+}
+
+/// Returns the error for [`Replicas::Undecided`].
+pub(super) fn undecided_replicas_error() -> StoreError {
+    StoreError::Denied(format!(
+        "a Redis URL with two hosts must set 'replicas'; {CHOOSE_REPLICAS}"
+    ))
+}
+
+impl RedisOptions {
+    /// Returns whether jobs that must not run twice depend on the server's append-only file.
+    /// Nothing else has a copy of their records, and the server is not a disposable one.
+    pub(super) fn depends_on_aof(self) -> bool {
+        self.replicas.count() == 0 && !self.is_quorum && !self.settle.is_zero()
+    }
+}
+
+/// Returns the error for a server that [depends on](RedisOptions::depends_on_aof) an append-only
+/// file, and has none.
+pub(super) fn forgetful_server_error(server: &Server) -> StoreError {
+    StoreError::Denied(format!(
+        "Redis at {server} would forget in a crash which jobs have run, so it cannot be used with \
+         --once, --order or --at-most-once; {MAKE_DURABLE}"
+    ))
+}
+
+pub(super) fn lacks_aof(info: &str) -> bool {
+    info_value(info, "aof_enabled") == Some("0")
 }
 
 /// Returns an entry of `INFO`.
@@ -83,16 +153,8 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
         check_replication(options.replicas, info),
     ];
 
-    if info_value(info, "aof_enabled") == Some("0") {
-        let why = "a crash can lose the records that --once and --order rely on, so a job may run \
-            again";
-        let remedy = "if you use these options, set appendonly to yes";
-        findings.push(Finding::warning(
-            PERSISTENCE_CHECK,
-            "appendonly is off",
-            why,
-            remedy,
-        ));
+    if lacks_aof(info) {
+        findings.push(persistence_warning(options));
     }
 
     if stops {
@@ -102,6 +164,19 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
         findings.push(Finding::warning("snapshots", seen, why, remedy));
     }
     findings
+}
+
+fn persistence_warning(options: RedisOptions) -> Finding {
+    let (why, remedy) = if options.depends_on_aof() {
+        let why = "a crash would lose the record of which jobs have run, so dblock refuses --once, \
+            --order and --at-most-once with status 78";
+        (why, MAKE_DURABLE)
+    } else {
+        let why = "a crash can lose the records that --once and --order rely on, so a job may run \
+            again";
+        (why, "if you use these options, set appendonly to yes")
+    };
+    Finding::warning(PERSISTENCE_CHECK, "appendonly is off", why, remedy)
 }
 
 fn check_eviction(info: &str) -> Finding {
@@ -138,7 +213,7 @@ fn check_restarts(settle: Duration, info: &str) -> Finding {
 }
 
 /// A primary and the replicas that confirm have to be a majority.
-fn check_replication(asked: u32, info: &str) -> Finding {
+fn check_replication(replicas: Replicas, info: &str) -> Finding {
     if is_replica(info) {
         let remedy = "put the primary in the URL";
         return Finding::failure(
@@ -150,8 +225,21 @@ fn check_replication(asked: u32, info: &str) -> Finding {
     }
 
     let count = connected_replicas(info);
-    let seen = format!("{count} connected (the URL specifies replicas={asked})");
-    let remedy = format!("set replicas={} in the URL", count.div_ceil(2));
+    let seen = match replicas {
+        Replicas::Given(asked) => format!("{count} connected (the URL specifies replicas={asked})"),
+        Replicas::Default(asked) => {
+            format!("{count} connected (the default for this URL is replicas={asked})")
+        }
+        Replicas::Undecided => {
+            let seen = "the URL lists two hosts, but does not set 'replicas'";
+            let why = "no default is right for two hosts, so no job can start";
+            return Finding::failure("replicas", seen, why, CHOOSE_REPLICAS);
+        }
+    };
+
+    let asked = replicas.count();
+    let recommended = majority_with_primary(count);
+    let remedy = format!("set replicas={recommended} in the URL");
     if asked > count {
         let remedy = format!("start the missing replicas, or {remedy}");
         Finding::failure(
@@ -164,7 +252,7 @@ fn check_replication(asked: u32, info: &str) -> Finding {
         let why = "even a planned failover can make a job run twice or undo a 'dblock block'; if \
             the network splits, the job may run on both sides";
         Finding::warning("replicas", seen, why, remedy)
-    } else if asked < count.div_ceil(2) {
+    } else if asked < recommended {
         let why = "if the network splits and a replica takes over, the job may run on both sides";
         Finding::warning("replicas", seen, why, remedy)
     } else {

@@ -15,11 +15,13 @@
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
 //! | `client.rs` | commands on a connection, and the login |
+//! | `answer.rs` | reading an answer, within limits |
 //! | `server.rs` | the operations on cells |
 //! | `health.rs` | the checks of `dblock doctor` |
 //! | `change.lua`, `list.lua`, `confirm.lua` | the scripts |
 //! | `error.rs` | the meaning of errors |
 
+mod answer;
 mod client;
 mod endpoint;
 mod error;

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use redis::{Cmd, FromRedisValue, Value, cmd};
 
-use super::health::{self, RedisOptions};
+use super::health::{self, RedisOptions, Replicas};
 use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
 use crate::store::kv::{Cell, CellChange, CellName, ChangeOutcome, KvBackend, Mutation, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
-use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
+use crate::store::{Finding, Limits, Reliance, Result, StoreError, WAITER_FORGOTTEN};
 use crate::system::clock;
 
 const CHANGE: &str = include_str!("change.lua");
@@ -56,12 +56,36 @@ impl RedisBackend {
         }
     }
 
+    /// Fails if the URL leaves open how many replicas confirm a write. `dblock doctor` has a finding
+    /// for that, and may still try its own lease.
+    fn check_replicas_are_decided(&self) -> Result<()> {
+        if self.options.replicas == Replicas::Undecided && !self.dialer.server.is_examined {
+            return Err(health::undecided_replicas_error());
+        }
+        Ok(())
+    }
+
+    /// Fails if the server would forget a record that the caller relies on. A job that is already
+    /// running keeps its lease, because stopping it would not make anything safer.
+    fn check_is_durable_enough(&self, info: &str) -> Result<()> {
+        let would_forget = self.options.depends_on_aof() && health::lacks_aof(info);
+        let needs_record = self.dialer.limits.reliance == Reliance::DurableRecord;
+        if would_forget && needs_record && !self.dialer.is_holding {
+            let host = self.dialer.server.with_only_host(self.dialer.host_index());
+            return Err(health::forgetful_server_error(&host));
+        }
+        Ok(())
+    }
+
     fn stream(&mut self) -> Result<Stream> {
         let was_connected = self.open.is_some();
         let mut stream = match self.open.take().filter(|open| !open.is_closed()) {
             Some(open) => open,
             None => {
-                let (new, process) = self.dialer.connect(|to| client::log_in(to, self.options))?;
+                let (new, info) = self.dialer.connect(|to| client::log_in(to, self.options))?;
+                self.check_is_durable_enough(&info)?;
+
+                let process = health::info_value(&info, "run_id").map(str::to_owned);
                 self.has_moved_silently |= was_connected && process != self.process;
                 self.process = process;
                 new
@@ -133,7 +157,8 @@ impl RedisBackend {
         // Leave half of the remaining time for the answer to arrive.
         let limit = CONFIRM_TIMEOUT.min((self.dialer.deadline() - clock::now()) / 2);
         let mut wait = cmd("WAIT");
-        wait.arg(self.options.replicas).arg(to_millis(limit).max(1));
+        wait.arg(self.options.replicas.count())
+            .arg(to_millis(limit).max(1));
         wait
     }
 
@@ -141,7 +166,7 @@ impl RedisBackend {
     /// may follow another primary by now, so the next call begins with the next host.
     fn check_confirmations(&mut self, answer: Option<Value>, what: &str) -> Result<()> {
         let count: u32 = self.parse(answer)?;
-        let needed = self.options.replicas;
+        let needed = self.options.replicas.count();
         if count >= needed {
             return Ok(());
         }
@@ -168,7 +193,12 @@ impl RedisBackend {
         let settle = to_millis(options.settle);
         let mut script = cmd("EVAL");
         script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
-        script.arg((key.as_str(), settle, options.database, options.replicas));
+        script.arg((
+            key.as_str(),
+            settle,
+            options.database,
+            options.replicas.count(),
+        ));
 
         let wanted: Vec<_> = snapshot
             .only_slots
@@ -230,7 +260,12 @@ impl KvBackend for RedisBackend {
     }
 
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
-        let waits = self.options.replicas > 0 && changes.iter().any(CellChange::extends_lease);
+        if !changes.is_empty() || self.dialer.limits.reliance != Reliance::Unknown {
+            self.check_replicas_are_decided()?;
+        }
+
+        let waits =
+            self.options.replicas.count() > 0 && changes.iter().any(CellChange::extends_lease);
         let mut commands = vec![self.change_command(snapshot, changes)];
         if waits {
             commands.push(self.wait_command());
@@ -260,7 +295,7 @@ impl KvBackend for RedisBackend {
     }
 
     fn await_replicas(&mut self) -> Result<()> {
-        if self.options.replicas == 0 {
+        if self.options.replicas.count() == 0 {
             return Ok(());
         }
 

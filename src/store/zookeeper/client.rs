@@ -8,7 +8,7 @@ use super::error::{self, SESSION_EXPIRED, SESSION_MOVED};
 use super::wire::{self, EVENT, Op, OpResult, Welcome};
 use crate::lock::millis;
 use crate::store::Result;
-use crate::store::net::{self, ConnectFailure, Dial, Dialer, Stream, is_timeout};
+use crate::store::net::{self, ConnectFailure, Dial, Dialer, Oversized, Stream, is_timeout};
 use crate::system::clock::{self, Tick};
 
 /// The time limit for closing a session.
@@ -222,6 +222,9 @@ impl ZkConnection {
     /// Returns the next packet. A partial packet survives a timeout.
     fn read_packet(&mut self) -> io::Result<Vec<u8>> {
         loop {
+            if wire::is_too_long(&self.read) {
+                return Err(Oversized::Bytes(wire::MAX_PACKET).into());
+            }
             if let Some(packet) =
                 wire::take_packet(&mut self.read).map_err(|()| invalid_packet())?
             {
@@ -264,7 +267,11 @@ impl ZkConnection {
             match self.read_reply()? {
                 // Events and heartbeats come in between.
                 reply if reply.number < 0 => {}
-                reply if reply.number == *next => replies.push(reply),
+                reply if reply.number == *next => {
+                    let count = reply.element_count(&requests[replies.len()]);
+                    self.stream.allowance().add_elements(count)?;
+                    replies.push(reply);
+                }
                 _ => return Err(invalid_packet()),
             }
         }

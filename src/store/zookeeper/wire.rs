@@ -8,6 +8,9 @@ const PING: i32 = -2;
 const AUTH: i32 = -4;
 const CLOSE: i32 = -11;
 
+/// The longest packet, in bytes. The largest real one lists the names of all keys.
+pub(super) const MAX_PACKET: usize = 64 << 20;
+
 /// The error code of the parts of a `multi` after the one that has failed.
 const NOT_TRIED: i32 = -2;
 
@@ -216,6 +219,13 @@ pub(super) fn take_packet(read: &mut Vec<u8>) -> Result<Option<Vec<u8>>, ()> {
     Ok(Some(packet))
 }
 
+/// Returns whether the first packet that was read announces more than [`MAX_PACKET`] bytes.
+pub(super) fn is_too_long(read: &[u8]) -> bool {
+    Decoder(read)
+        .length()
+        .is_some_and(|length| length > MAX_PACKET)
+}
+
 /// The unread part of a packet.
 struct Decoder<'a>(&'a [u8]);
 
@@ -226,6 +236,10 @@ impl<'a> Decoder<'a> {
 
     fn int(&mut self) -> Option<i32> {
         self.take(4)?.try_into().ok().map(i32::from_be_bytes)
+    }
+
+    fn length(&mut self) -> Option<usize> {
+        self.int()?.try_into().ok()
     }
 
     fn long(&mut self) -> Option<i64> {
@@ -294,6 +308,14 @@ impl OpResult {
         Decoder(&self.body).stat()
     }
 
+    /// Returns how many elements the answer to a request will have once it is parsed.
+    pub(super) fn element_count(&self, request: &Op) -> usize {
+        match request {
+            Op::Children(_) | Op::Watch(_) => Decoder(&self.body).length().unwrap_or(0),
+            _ => 0,
+        }
+    }
+
     /// Reads the answer to [`Op::Children`].
     pub(super) fn names(&self) -> Option<Vec<String>> {
         let mut body = Decoder(&self.body);
@@ -330,6 +352,14 @@ impl OpResult {
 mod tests {
     use super::super::error::NO_NODE;
     use super::*;
+
+    #[test]
+    fn the_names_of_children_are_counted_before_they_are_parsed() {
+        let packet = Encoder::default().int(1).long(0).int(0).int(2_000_000).0;
+        let reply = OpResult::read(&packet).expect("a reply");
+        assert_eq!(reply.element_count(&Op::Children("/".into())), 2_000_000);
+        assert_eq!(reply.element_count(&Op::Get("/".into())), 0);
+    }
 
     #[test]
     fn packets_are_taken_when_they_are_complete() {

@@ -5,12 +5,12 @@ use std::fs;
 
 use nix::sys::signal::Signal::SIGTERM;
 
-use crate::support::dblock::Dblock;
+use crate::support::dblock::{Dblock, Output};
 use crate::support::process::Process;
 use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::users::as_a_user;
-use crate::support::{on_one_store, on_sql_stores, wait};
+use crate::support::{cleanup, on_one_store, on_sql_stores, wait};
 
 on_sql_stores!(another_store_is_another_lock);
 on_one_store!(
@@ -372,4 +372,52 @@ fn thirty_nested_runs() {
                   exec dblock run --pass-credentials -k \"key $0\" -- sh -c \"$1\" $(($0 - 1)) \"$1\"";
     let output = store.shell("sh -c \"$0\" 30 \"$0\"").arg(script).run_long();
     output.code(0).stdout("key 30\n").quiet();
+}
+
+/// Runs a script whose configuration file names one lock file, and whose `DBLOCK_URL` names another.
+fn with_two_stores(script: &str) -> Output {
+    let files = cleanup::directory();
+    let set_up = r#"echo "url = 'sqlite:$PWD/host.db'" > config; cp config own
+        export DBLOCK_CONFIG=$PWD/config DBLOCK_URL=sqlite:$PWD/team.db"#;
+    Dblock::shell(&format!("{set_up}\n{script}"))
+        .cwd(files.path())
+        .run()
+}
+
+#[test]
+fn a_nested_run_does_not_fall_back_on_a_different_store() {
+    for line in [
+        "dblock run -k a -- dblock run -k b -- echo ran",
+        "dblock run -k a -- dblock run -k a --reentrant -- echo ran",
+        "dblock run -k a -- dblock acquire -k b",
+        "dblock run -k a -- dblock run --config config -k b -- echo ran",
+        "dblock run -k a --url sqlite:$PWD/host.db -- dblock run -k b -- echo ran",
+        "dblock run -k a -- dblock run -k b --url sqlite:$PWD/team.db -- dblock run -k c echo ran",
+    ] {
+        let refused = with_two_stores(line).code(78).stdout("");
+        refused.one_line(&["DBLOCK_URL", "host.db", "--pass-credentials", "--url"]);
+    }
+
+    let in_hook = with_two_stores("dblock run -k a --on-success 'dblock run -k b true' -- true");
+    in_hook.code(0).says(&["does not inherit DBLOCK_URL"]);
+    let doctor = with_two_stores("dblock doctor --json").code(0);
+    assert!(
+        doctor
+            .text()
+            .contains("DBLOCK_URL overrides a different store")
+    );
+}
+
+#[test]
+fn a_nested_run_works_in_the_same_store_or_in_one_that_it_names() {
+    for line in [
+        "dblock run -k a --pass-credentials -- dblock run -k b -- echo ran",
+        "dblock run -k a -- dblock run -k b --url sqlite:$PWD/host.db -- echo ran",
+        "dblock run -k a -- env DBLOCK_URL=sqlite:$PWD/host.db dblock run -k b -- echo ran",
+        "dblock run -k a -- dblock run -k b --config own -- echo ran",
+        "unset DBLOCK_URL; dblock run -k a --url sqlite:$PWD/team.db -- dblock run -k b echo ran",
+        "ln -s . link; DBLOCK_URL=sqlite:$PWD/link/host.db dblock run -k a dblock run -k b echo ran",
+    ] {
+        with_two_stores(line).code(0).stdout("ran\n").quiet();
+    }
 }

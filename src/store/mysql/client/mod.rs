@@ -16,10 +16,10 @@ use super::protocol::Connection;
 use super::session::{
     self, HAS_GALERA, NodeState, PRESET_CLOCK, SESSION_STATEMENT_COUNT, UnsupportedSettings, Wsrep,
 };
-use crate::store::Limits;
 use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dialer};
 use crate::store::sql::{Exchange, Handle, Packet, Result, SqlClient, StatementResult};
+use crate::store::{Limits, Reliance};
 use crate::system::clock::{self, Tick};
 
 /// Shows the number of connections, in its second column. Needs no privilege.
@@ -92,7 +92,7 @@ impl ReconnectingClient {
             unsupported: UnsupportedSettings::default(),
             has_reliable_transactions: None,
             need: GroupNeed::Nothing,
-            wants_lease: false,
+            wants_lease: limits.reliance != Reliance::Unknown,
             is_only_host_read_only: false,
             reads_replica_until: None,
             activity: Arc::default(),

@@ -27,18 +27,37 @@ impl ReconnectingClient {
         self.is_only_host_read_only
     }
 
-    /// Sends a packet to the URL's only host, which may be a DNS name or a proxy that now leads to
-    /// another server. Only reconnecting reveals that, and the new connection has to be used even
-    /// if its server is read-only.
+    /// Sends a packet to the URL's only host. A client that wants a lease writes nothing to a
+    /// read-only server, even if its account may.
+    ///
+    /// The host may be a DNS name or a proxy that now leads to another server. Only reconnecting
+    /// reveals that. The new connection answers a read even if its server is read-only too.
     fn run_on_only_host(&mut self, statements: &[String], longer: Duration) -> Exchange {
-        if self.wants_lease && self.open.is_some() {
-            let answer = self.run_on_current_host(statements, longer, ReadOnlyCheck::Before);
-            self.is_only_host_read_only = answer.is_err();
-            if let Ok(exchange) = answer {
-                return exchange;
-            }
+        if !self.wants_lease {
+            return self.run_unchecked(statements, longer);
         }
-        self.run_unchecked(statements, longer)
+
+        let is_read = only_reads(statements);
+        if self.open.is_some()
+            && let Ok(exchange) = self.run_unless_read_only(statements, longer)
+        {
+            return exchange;
+        }
+        if is_read {
+            return self.run_unchecked(statements, longer);
+        }
+        self.run_unless_read_only(statements, longer)
+            .unwrap_or_else(|ReadOnlyServer| self.read_only_failure())
+    }
+
+    fn run_unless_read_only(
+        &mut self,
+        statements: &[String],
+        longer: Duration,
+    ) -> Result<Exchange, ReadOnlyServer> {
+        let answer = self.run_on_current_host(statements, longer, read_only_check(statements));
+        self.is_only_host_read_only = answer.is_err();
+        answer
     }
 
     fn run_on_primary(&mut self, statements: &[String], longer: Duration) -> Exchange {
@@ -50,11 +69,7 @@ impl ReconnectingClient {
             self.disconnect();
         }
 
-        let check = if is_read {
-            ReadOnlyCheck::Before
-        } else {
-            ReadOnlyCheck::BeforeAndAfter
-        };
+        let check = read_only_check(statements);
         let mut search = PrimarySearch::default();
         let no_primary = loop {
             if let Ok(exchange) = self.run_on_current_host(statements, longer, check) {
@@ -93,11 +108,20 @@ impl ReconnectingClient {
     }
 
     fn run_unchecked(&mut self, statements: &[String], longer: Duration) -> Exchange {
-        match self.run_on_current_host(statements, longer, ReadOnlyCheck::Never) {
-            Ok(exchange) => exchange,
-            Err(ReadOnlyServer) => {
-                Exchange::failed(StoreError::ReadOnly(format!("{self} is read-only")))
-            }
-        }
+        self.run_on_current_host(statements, longer, ReadOnlyCheck::Never)
+            .unwrap_or_else(|ReadOnlyServer| self.read_only_failure())
+    }
+
+    fn read_only_failure(&self) -> Exchange {
+        let text = format!("{self} is read-only; list the primary in the URL");
+        Exchange::failed(StoreError::ReadOnly(text))
+    }
+}
+
+fn read_only_check(statements: &[String]) -> ReadOnlyCheck {
+    if only_reads(statements) {
+        ReadOnlyCheck::Before
+    } else {
+        ReadOnlyCheck::BeforeAndAfter
     }
 }

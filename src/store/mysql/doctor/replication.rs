@@ -108,8 +108,8 @@ pub(super) fn read_only_exemption_finding(_: &ServerFacts) -> Finding {
     Finding::warning(
         "account",
         "read_only does not apply to this account",
-        "if the URL lists only a replica, this account can take a lock there that is already held \
-         on the primary, so two runs can overlap",
+        "if the URL lists only a replica, commands such as 'dblock block' write to it, which does \
+         not affect the jobs and can break replication",
         "have the jobs use the account that 'dblock init --print-sql' creates",
     )
 }

@@ -8,6 +8,7 @@ use nix::unistd::{User, geteuid};
 
 use crate::support::dblock::{Dblock, Output, PROGRAM};
 use crate::support::pty::{CTRL_C, CTRL_D, DASH, Terminal};
+use crate::support::redis::Redis;
 use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, wait};
@@ -133,6 +134,19 @@ pub(super) fn answer(mut terminal: Terminal, answers: &[(&str, &str)]) -> i32 {
     let status = terminal.status();
     terminal.exit();
     status
+}
+
+#[test]
+fn a_job_that_redis_would_refuse_is_not_installed() {
+    let server = Redis::start(&[]);
+    let crontab = format!("{REPORT}# dblock: --at-most-once\n0 6 * * * /opt/invoices.sh\n");
+    let host = Host::new(&crontab);
+    let url = format!("redis://127.0.0.1:{}", server.port());
+    host.configure(&format!("url = '{url}'\npassword = '{PASSWORD}'\n"));
+
+    let refused = host.install("--yes").code(78);
+    refused.says(&["unchanged", "appendonly yes"]);
+    host.assert_unchanged(&crontab);
 }
 
 #[test]

@@ -112,27 +112,36 @@ fn timing_a_grant_waits_for_a_primary_if_its_server_became_read_only_meanwhile()
 }
 
 #[test]
-fn an_administrator_still_locks_and_waits_on_a_lone_read_only_server() {
+fn an_administrator_gets_no_lock_on_a_lone_read_only_server() {
     let server = Server::start_with(&["--read-only"]);
     let store = TestStore::on(&server);
-    let proxy = Proxy::start(server.port());
-    let run = |host: &str| {
-        let url = Account::Administrator.url(store.database(), host);
-        store.run("k").env("DBLOCK_URL", url).args(["--ttl", "12s"])
+    let url = Account::Administrator.url(store.database(), &server.host());
+    let call = |line: &str| {
+        store
+            .dblock()
+            .env("DBLOCK_URL", &url)
+            .args(line.split(' '))
+            .run()
     };
-    let gate = store.gate();
-    let holder = run(&server.host()).hold(&gate.wait());
-    let began = Instant::now();
-    let waiter = run(&format!("127.0.0.1:{}", proxy.port()));
-    let waiter = waiter.args(["--wait", "--quiet"]).job("echo ran").start();
-    for _ in 0..2 {
-        store.wait_for_renewal("k");
+
+    for line in [
+        "run --key k -- echo ran",
+        "run --key k --shared -- echo ran",
+        "run --key k --once --no-wait -- echo ran",
+        "run --key k --every 1h --wait 1s --connect-timeout 1s -- echo ran",
+        "acquire --key k",
+    ] {
+        call(line)
+            .code(78)
+            .stdout("")
+            .one_line(&["is read-only", "list the primary"]);
     }
-    gate.open();
-    holder.wait().code(0).quiet();
-    waiter.wait().code(0).stdout("ran\n").quiet();
-    let logins_a_second = proxy.connections() as u64 / began.elapsed().as_secs();
-    assert!(logins_a_second < 30, "a busy loop: {logins_a_second}");
+    assert_eq!(store.query("SELECT COUNT(*) FROM dblock_lock"), [["0"]]);
+    call("status").code(0);
+    call("doctor").code(78);
+
+    server.execute("SET GLOBAL read_only=0");
+    call("run --key k -- echo ran").code(0).stdout("ran\n");
 }
 
 #[test]
@@ -145,9 +154,16 @@ fn slow_the_read_between_renewals_stays_on_a_server_that_has_become_read_only() 
     server.execute("SET GLOBAL read_only = 1");
     // The first renewal would come after 90 s at the earliest.
     let release = store.shell("dblock force-release k --yes");
-    let released = release.env("DBLOCK_URL", &url).run().code(0);
-    holder.wait().code(76).one_line(&["revoked"]);
-    released.took_at_most(Duration::from_secs(15));
+    let release = release.env("DBLOCK_URL", &url).start();
+    // Having read the revocation, the holder checks it with a renewal, which is refused for now.
+    wait::within(Duration::from_secs(15), "an early renewal", || {
+        let facts = holder.facts();
+        wait::check(facts.contains("is read-only"), facts)
+    });
+
+    server.execute("SET GLOBAL read_only = 0");
+    release.wait().code(0);
+    holder.wait().code(76).says(&["revoked"]);
 }
 
 /// An HAProxy that leads new connections to one server, and leaves open ones alone.

@@ -1,9 +1,12 @@
 //! The advice for a Redis that is unsuitable for locks.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
 use super::{SETTLE, independent, replica_of, url};
-use crate::support::PASSWORD;
 use crate::support::redis::{Redis, quorum};
 use crate::support::turns::{dblock, run};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup};
 
 #[test]
 fn a_refusal_says_what_to_do() {
@@ -54,7 +57,7 @@ fn the_doctor_sees_what_is_unsafe() {
     assert_eq!(severities(&url, "writable"), ["ok"]);
     // Only the primary has replicas.
     assert_eq!(severities(&url, "restarts"), ["warning", "ok"]);
-    let long = url.replace(SETTLE, "settle=20s");
+    let long = url.replace(SETTLE, "settle=20s&replicas=0");
     assert_eq!(severities(&long, "restarts"), ["ok", "ok"]);
     let doctor = dblock(&long).args(["doctor", "--json"]).run();
     assert!(doctor.text().contains("even a planned failover"));
@@ -66,4 +69,30 @@ fn the_doctor_sees_what_is_unsafe() {
     assert_eq!(severities(&saving.url(0), "snapshots"), ["warning"]);
     let () = saving.ask("CONFIG SET stop-writes-on-bgsave-error no");
     assert!(severities(&saving.url(0), "snapshots").is_empty());
+}
+
+#[test]
+fn the_password_of_another_store_is_not_sent_and_the_error_says_so() {
+    let (server, files) = (Redis::start(&[]), cleanup::directory());
+    let (config, password) = (files.path().join("config"), files.path().join("password"));
+    let settings = format!("url = 'mysql://jobs@127.0.0.1:1/ops'\npassword-file = {password:?}");
+    fs::write(&config, settings).expect("a file");
+    fs::write(&password, PASSWORD).expect("a file");
+    fs::set_permissions(&password, fs::Permissions::from_mode(0o600)).expect("chmod");
+    let call = || {
+        let dblock = dblock(&server.url(0)).env_remove(PASSWORD_VARIABLE);
+        dblock.env("DBLOCK_CONFIG", &config)
+    };
+
+    let run = || call().args(["run", "--key", "k", "--", "true"]);
+    let words = [
+        "asks for a password",
+        "only for the kind of store",
+        "DBLOCK_PASSWORD_FILE",
+    ];
+    run().run().code(78).one_line(&words);
+    let doctor = call().args(["doctor", "--json"]).run().code(78);
+    assert!(doctor.text().contains(words[1]), "{}", doctor.text());
+
+    run().env("DBLOCK_PASSWORD_FILE", &password).run().code(0);
 }

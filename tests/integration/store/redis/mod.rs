@@ -1,6 +1,7 @@
 //! What happens to locks when Redis loses data.
 
 mod advice;
+mod defaults;
 mod replicas;
 mod scripts;
 mod sentinel;
@@ -234,7 +235,7 @@ fn promoted_replica_without_the_lease_does_not_grant() {
     let (first, files) = (Redis::start(&[]), cleanup::directory());
     let second = replica_of(&first);
     let () = second.ask("REPLICAOF NO ONE");
-    let both = url(&[&first, &second]);
+    let both = url(&[&first, &second]) + "&replicas=0";
     let holder = hold(&both, files.path());
     first.kill();
     run(&both, &[]).job("echo two").run().code(75).stdout("");
@@ -646,7 +647,7 @@ fn replicas_that_take_over_again_and_again() {
     let servers = [&first, &second];
     let length = soak::seconds().unwrap_or(Duration::from_secs(60));
     let mut current = 0;
-    stress(&url(&servers), length, || {
+    stress(&(url(&servers) + "&replicas=0"), length, || {
         let (old, new) = (servers[current], servers[1 - current]);
         old.kill();
         let () = new.ask("REPLICAOF NO ONE");

@@ -219,7 +219,7 @@ fn a_holder_leaves_a_primary_that_becomes_a_writable_replica() {
     let writable = ["--replica-read-only", "no"];
     let [old, new] = [(); 2].map(|()| Redis::start(&writable));
     follow(&new, &old);
-    let url = url_with(&[&old, &new], "settle=0s");
+    let url = url_with(&[&old, &new], "settle=0s&replicas=0");
     let files = cleanup::directory();
     let run = || dblock(&url).args(["run", "--key", "k", "--ttl", "6s"]);
     let mut holder = run().job(&gated(files.path())).start();
@@ -247,7 +247,11 @@ fn a_dead_primary_is_named_alone() {
     let dead = format!("cannot reach 127.0.0.1:{}: ", primary.port());
     let alive = format!("127.0.0.1:{} is read-only", replica.port());
     for order in [[&primary, &replica], [&replica, &primary]] {
-        let run = call(&url(&order), "run --key k --ttl 4s -- true").run();
+        let run = call(
+            &(url(&order) + "&replicas=1"),
+            "run --key k --ttl 4s -- true",
+        )
+        .run();
         run.code(69).one_line(&[&dead, &alive]);
     }
 }

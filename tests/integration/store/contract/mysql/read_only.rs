@@ -45,6 +45,27 @@ fn a_holder_reconnects_if_its_only_host_has_become_read_only() {
 }
 
 #[test]
+fn an_only_host_that_stays_read_only_neither_grants_nor_renews() {
+    let server = Server::start();
+    let database = Database::new(&server);
+    let open = || open_over(&database, &[server.port()]);
+    let mut holder = open();
+    let grant = acquire(holder.as_mut(), &request("before", long()));
+
+    database.query(READ_ONLY);
+    let answer = open().acquire(&request("after", long()));
+    assert!(matches!(answer, Err(StoreError::ReadOnly(_))), "{answer:?}");
+    // The holder is connected, and `dblock renew` is not.
+    for mut store in [holder, open()] {
+        let answer = store.renew(&grant, long(), Revive::Allowed);
+        assert!(matches!(answer, Err(StoreError::ReadOnly(_))), "{answer:?}");
+    }
+
+    assert_eq!(database.query(KEYS), [["before"]]);
+    assert_eq!(database.query(RENEWALS), [["0"]]);
+}
+
+#[test]
 fn a_read_only_host_among_several_neither_grants_nor_renews_nor_answers() {
     with_old_and_new(|old, new| {
         let open = || open_over(old, &[old.server().port(), new.server().port()]);
