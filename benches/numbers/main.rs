@@ -17,6 +17,7 @@
     reason = "the report is what a benchmark is for"
 )]
 
+mod commands;
 mod daily;
 mod exchanges;
 mod kill;
@@ -56,6 +57,7 @@ const GROUPS: &[Group] = &[
     ("due-time", statements::due_time),
     ("waiters", statements::many_waiters),
     ("standby", standby::measure),
+    ("commands", commands::measure),
 ];
 
 fn main() -> ExitCode {
