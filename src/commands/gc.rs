@@ -42,6 +42,15 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let mut waiters = 0;
     let mut entries = 0;
     let mut progress = ProgressLine::shown_if_slow(session.console);
+
+    // The history comes first and by itself. Otherwise each of its batches would search the lock table.
+    while let deleted @ 1.. = session.ask(|store| store.sweep_history(keep))? {
+        entries += deleted;
+        progress.update(&format!("deleted {entries} history entries so far"));
+        clock::pause(PAUSE);
+    }
+
+    let mut expired = 0;
     loop {
         let swept = session.ask(|store| store.sweep(keep))?;
         for row in &swept.expired {
@@ -51,6 +60,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
                 output::describe_removed_lease(row)
             ))?;
         }
+        expired += swept.expired.len() as u64;
         closed += swept.closed;
         waiters += swept.waiters;
         entries += swept.entries;
@@ -58,7 +68,8 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
         if !swept.more {
             break;
         }
-        progress.update(&format!("deleted {entries} history entries so far"));
+        let rows = expired + closed + waiters + entries;
+        progress.update(&format!("deleted {rows} rows so far"));
         clock::pause(PAUSE);
     }
     progress.clear();

@@ -1,6 +1,7 @@
 //! The commands. `program.rs` parses the command line, and `dispatch.rs` runs its command.
 
 mod alert;
+mod batches;
 mod block;
 mod by_hand;
 mod check;

@@ -1,7 +1,12 @@
 //! `dblock resolve`: a person says that they have dealt with the present trouble of a job.
 
-use anyhow::{Context as _, Error};
+use std::slice;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc;
 
+use anyhow::Error;
+
+use super::batches::for_each_batch;
 use super::listing::{RowFilter, did_you_mean, read_overview};
 use super::operator_entries;
 use super::session::{Session, required_key};
@@ -29,7 +34,10 @@ pub(super) fn resolve(
             let key = required_key(&args.rest.key)?;
             let overview =
                 read_with_history(&mut session, &RowFilter::for_keys(vec![key.clone()]))?;
-            resolve_one(&mut session, &overview, key, &args.rest.reason)
+            match refusal(&mut session, &overview, key) {
+                Some(exit) => Ok(exit),
+                None => resolve_keys(&mut session, slice::from_ref(key), &args.rest.reason),
+            }
         }
     }
 }
@@ -84,12 +92,22 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     };
 
     let mut is_one_running = !running.is_empty();
-    for (done, key) in keys.iter().enumerate() {
-        let exit = resolve_one(&mut session, latest, key, &args.reason)
-            .with_context(|| format!("only {done} of {} keys were resolved", keys.len()))?;
-        is_one_running |= exit == Status::Busy.into();
+    let mut accepted = Vec::new();
+    for key in keys {
+        match refusal(&mut session, latest, key) {
+            Some(exit) => is_one_running |= exit == Status::Busy.into(),
+            None => accepted.push(key.clone()),
+        }
     }
-    Ok(if is_one_running {
+
+    let has_met_run = AtomicBool::new(is_one_running);
+    for_each_batch(&mut session, &accepted, "resolved", |session, keys| {
+        if resolve_keys(session, keys, &args.reason)? != Exit::SUCCESS {
+            has_met_run.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    })?;
+    Ok(if has_met_run.into_inner() {
         Status::Busy.into()
     } else {
         Exit::SUCCESS
@@ -112,53 +130,77 @@ fn confirmation_prompt(overview: &Overview, keys: &[&Key]) -> String {
     )
 }
 
-/// Resolves a key if `before` shows trouble. The write checks again for a job that has started
-/// since.
-fn resolve_one(
-    session: &mut Session,
-    before: &Overview,
-    key: &Key,
-    reason: &str,
-) -> Result<Exit, Error> {
-    let console = session.console;
-    if is_about_service(before, key) {
-        return Ok(refuse_service(session, key));
+/// Says why a key cannot be resolved, if it cannot, and returns the exit status for that.
+fn refusal(session: &mut Session, overview: &Overview, key: &Key) -> Option<Exit> {
+    if is_about_service(overview, key) {
+        return Some(refuse_service(session, key));
     }
-    if let Some(run) = running_job(before, key) {
-        return Ok(refuse_running(session, run));
+    if let Some(run) = running_job(overview, key) {
+        return Some(refuse_running(session, run));
     }
-    if !can_be_resolved(before, key) {
-        let hint = match before.diagnoses.get(key) {
-            Some(_) => format!("; see '{}'", command_for_key("status", key)),
-            None => did_you_mean(session, key),
-        };
-        console.warn(&format_args!("\"{key}\" has nothing to resolve{hint}"));
-        return Ok(Status::NotHeld.into());
+    if can_be_resolved(overview, key) {
+        return None;
     }
 
+    let hint = match overview.diagnoses.get(key) {
+        Some(_) => format!("; see '{}'", command_for_key("status", key)),
+        None => did_you_mean(session, key),
+    };
+    let console = session.console;
+    console.warn(&format_args!("\"{key}\" has nothing to resolve{hint}"));
+    Some(Status::NotHeld.into())
+}
+
+/// Resolves the keys, except those whose jobs have started since they were read.
+fn resolve_keys(session: &mut Session, keys: &[Key], reason: &str) -> Result<Exit, Error> {
     let who = config::claimant(&["dblock".into(), "resolve".into()], None);
     let by = user_at_host(&who);
-    let rule = |rows: &mut Rows, now| {
-        schedule::resolve(rows, &by, reason, now).map(|()| Afterwards::from_rows(rows, now))
-    };
-    let answers = session.write_and_confirm(|store, _| store.amend(key, rule))?;
-    if let Some(run) = answers.iter().find_map(|answer| answer.as_ref().err()) {
-        return Ok(refuse_running(session, run));
-    }
-
-    // Each server of a quorum has answered, and some may be behind.
-    let resolved: Vec<&Afterwards> = answers.iter().flatten().collect();
-    let has_expired_lease = resolved.iter().any(|answer| answer.has_expired_lease);
-    let now = resolved.iter().map(|answer| answer.now).max();
-    let due_at = resolved.iter().filter_map(|answer| answer.due_at).max();
-
-    if has_expired_lease {
-        operator_entries::clear_expired(session, key)?;
-    }
-    operator_entries::append_entry(session, key, now, |grant| {
-        Entry::resolution(grant, who, reason)
+    let answers = session.write_and_confirm(|store, _| {
+        let (sender, answers) = mpsc::channel();
+        store.amend_all(keys, &|key, rows, now| {
+            let answer = schedule::resolve(rows, &by, reason, now)
+                .map(|()| Afterwards::from_rows(rows, now));
+            sender.send((key.clone(), answer)).ok();
+        })?;
+        Ok(Vec::from_iter(answers.try_iter()))
     })?;
 
+    let mut exit = Exit::SUCCESS;
+    let mut resolved = Vec::new();
+    let mut lines = Vec::new();
+    let mut now = None;
+    for key in keys {
+        let of_key = answers
+            .iter()
+            .filter(|(answered, _)| answered == key)
+            .map(|(_, answer)| answer);
+        // The last answer is that of the last attempt, after any concurrent change.
+        if let Some(Err(run)) = of_key.clone().next_back() {
+            exit = refuse_running(session, run);
+            continue;
+        }
+
+        // Each server of a quorum has answered, and some may be behind.
+        let states: Vec<&Afterwards> = of_key.flatten().collect();
+        if states.iter().any(|state| state.has_expired_lease) {
+            operator_entries::clear_expired(session, key)?;
+        }
+        now = now.max(states.iter().map(|state| state.now).max());
+        let due_at = states.iter().filter_map(|state| state.due_at).max();
+        lines.push(describe_resolved(key, due_at, now));
+        resolved.push(key.clone());
+    }
+
+    operator_entries::close_failures(session, &resolved, now, |grant| {
+        Entry::resolution(grant, who.clone(), reason)
+    })?;
+    for line in lines {
+        session.console.notice(&line);
+    }
+    Ok(exit)
+}
+
+fn describe_resolved(key: &Key, due_at: Option<StoreTime>, now: Option<StoreTime>) -> String {
     let mut line = format!("\"{key}\" is resolved");
     if let (Some(due_at), Some(now)) = (due_at, now) {
         line += &format!(
@@ -166,8 +208,7 @@ fn resolve_one(
             format_time_with_zone(due_at, now)
         );
     }
-    console.notice(&line);
-    Ok(Exit::SUCCESS)
+    line
 }
 
 /// What a key's rows show once it is resolved, which saves reading them again.

@@ -52,12 +52,13 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     }
 
     let who = config::claimant(&["dblock".into(), "retire".into()], None);
+    let keys = [key.clone()];
     if has_failed {
-        operator_entries::append_entry(&mut session, key, None, |grant| {
-            Entry::retirement(grant, who)
+        operator_entries::close_failures(&mut session, &keys, None, |grant| {
+            Entry::retirement(grant, who.clone())
         })?;
     } else {
-        operator_entries::record_command(&mut session, key, who, Entry::RETIRED)?;
+        operator_entries::record_command(&mut session, &keys, &who, Entry::RETIRED)?;
     }
 
     let effect = if has_marks {

@@ -1,5 +1,6 @@
 //! One invocation of dblock: its console, its settings and its store.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use anyhow::Error;
 use crate::cli::{Invocation, KeyArgs, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
-use crate::output::Console;
+use crate::output::{Console, ProgressLine};
 use crate::schedule::ScheduleState;
 use crate::store::{
     self, Backend, End, Feature, Limits, Released, ReplicaReads, Requirement, StoreError, retry,
@@ -31,6 +32,8 @@ pub(super) struct Session {
     pub(super) redraws: bool,
     /// Whether the user has been warned of a write that the replicas have not confirmed.
     has_unconfirmed_write: bool,
+    /// Set while a read that may take long is under way.
+    progress: Option<ProgressLine>,
     settings: Option<Arc<Settings>>,
     store: Option<OpenStore>,
 }
@@ -76,6 +79,12 @@ pub(super) fn skip_counter_lookback(rows: &[Holder], ended: &[Entry]) -> Option<
 /// How many skip counters to read for one key: enough for months of constant contention.
 const MAX_SKIP_COUNTERS: u32 = 10_000;
 
+/// How many rows are in memory at a time.
+const ROWS_PER_PAGE: u32 = 1000;
+
+/// How many keys are read one by one.
+pub(super) const FEW_KEYS: usize = 8;
+
 impl Session {
     pub(super) fn new(invocation: &Invocation, sources: Sources) -> Self {
         let mut session = Self::from_store_args(invocation.store(), sources);
@@ -97,6 +106,7 @@ impl Session {
             replica_warning: None,
             redraws: false,
             has_unconfirmed_write: false,
+            progress: None,
             settings: None,
             store: None,
         }
@@ -191,6 +201,38 @@ impl Session {
         })
     }
 
+    /// Returns a session with the same settings, for another thread.
+    pub(super) fn with_own_connection(&self) -> Self {
+        Self {
+            console: self.console,
+            has_unconfirmed_write: self.has_unconfirmed_write,
+            settings: self.settings.clone(),
+            ..Self::from_store_args(None, self.sources.clone())
+        }
+    }
+
+    /// Returns whether the store answers at the first attempt.
+    pub(super) fn can_connect(&mut self) -> bool {
+        self.store().is_ok_and(|store| store.time().is_ok())
+    }
+
+    /// Runs a read that prints nothing. If it is slow, a terminal shows what it passes to
+    /// [`Self::show_progress`].
+    pub(super) fn with_progress<T>(&mut self, read: impl FnOnce(&mut Self) -> T) -> T {
+        if !self.redraws {
+            self.progress = Some(ProgressLine::shown_if_slow(self.console));
+        }
+        let answer = read(self);
+        self.progress = None;
+        answer
+    }
+
+    pub(super) fn show_progress(&mut self, line: &str) {
+        if let Some(progress) = &mut self.progress {
+            progress.update(line);
+        }
+    }
+
     /// Returns a session that never retries, for callers that poll anyway.
     pub(super) fn without_retries(mut self) -> Result<Self, Error> {
         self.ensure_open()?.retry_limit = Duration::ZERO;
@@ -265,18 +307,58 @@ impl Session {
     /// Returns the schedule state of a key, or of all keys. Only for overdue jobs does this also
     /// read the run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
-        self.ask(|store| store.schedules(key))?
-            .into_iter()
-            .map(|state| self.with_holders_if_overdue(state))
-            .collect()
+        let schedules = self.ask(|store| store.schedules(key))?;
+        let overdue: Vec<Key> = schedules
+            .iter()
+            .filter(|state| state.job.is_overdue())
+            .map(|state| state.job.key().clone())
+            .collect();
+        let rows = self.rows_by_key(&overdue)?;
+
+        let with_holders = |state: ScheduleState| match rows.get(state.job.key()) {
+            Some(rows) => state.with_holders(rows),
+            None => state,
+        };
+        Ok(schedules.into_iter().map(with_holders).collect())
     }
 
-    fn with_holders_if_overdue(&mut self, state: ScheduleState) -> Result<ScheduleState, Error> {
-        if !state.job.is_overdue() {
-            return Ok(state);
+    /// Returns the [rows](Self::rows) of each of these keys. For more than a few keys, it is quicker
+    /// to page through all rows than to ask for each key.
+    pub(super) fn rows_by_key(&mut self, keys: &[Key]) -> Result<HashMap<Key, Vec<Holder>>, Error> {
+        if keys.len() <= FEW_KEYS {
+            let read = |key: &Key| Ok((key.clone(), self.rows(key)?));
+            return keys.iter().map(read).collect();
         }
-        let rows = self.rows(state.job.key())?;
-        Ok(state.with_holders(&rows))
+
+        let mut by_key: HashMap<_, _> = keys.iter().map(|key| (key.clone(), Vec::new())).collect();
+        self.for_each_page(|page| {
+            for row in page {
+                if let Some(rows) = by_key.get_mut(&row.grant.key) {
+                    rows.push(row);
+                }
+            }
+            Ok(())
+        })?;
+        Ok(by_key)
+    }
+
+    /// Passes the [rows](Self::rows) of all keys to `each`, a page at a time.
+    pub(super) fn for_each_page(
+        &mut self,
+        mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let mut after = None;
+        loop {
+            let mut page = self.ask(|store| store.page(after.as_ref(), ROWS_PER_PAGE))?;
+            page.rows.retain(|row| !row.is_intent());
+            each(page.rows)?;
+
+            after = page.next;
+            let Some((key, _)) = &after else {
+                return Ok(());
+            };
+            self.show_progress(&format!("reading the locks after \"{key}\""));
+        }
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.

@@ -142,6 +142,29 @@ pub trait Locks {
 
     /// Removes the block of a key. Returns whether there was one.
     fn unblock(&mut self, key: &Key) -> Result<bool>;
+
+    /// Returns how many keys to pass to [`block_all`](Locks::block_all) and the other calls for
+    /// several keys. It is 1 for a store that would only handle them one by one.
+    fn keys_per_call(&self) -> usize {
+        1
+    }
+
+    /// Like `block`, for several keys. After an error, some of them may be blocked.
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        keys.iter()
+            .try_for_each(|key| self.block(key, duration, by))
+    }
+
+    /// Like `unblock`, for several keys. Returns those that were blocked.
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        let mut unblocked = Vec::new();
+        for key in keys {
+            if self.unblock(key)? {
+                unblocked.push(key.clone());
+            }
+        }
+        Ok(unblocked)
+    }
 }
 
 /// The queue of each key.
@@ -171,6 +194,18 @@ pub trait Records {
         amendment: Amendment<'_>,
         rule: &Rule<'_>,
     ) -> Result<Vec<RuleAnswer>>;
+
+    /// Like `apply_rule`, for each of several different keys.
+    fn amend_all(&mut self, keys: &[Key], rule: &KeyRule<'_>) -> Result<()> {
+        for key in keys {
+            let for_key = |rows: &mut Rows, now| -> RuleAnswer {
+                rule(key, rows, now);
+                Box::new(())
+            };
+            self.apply_rule(key, Amendment::Decision, &for_key)?;
+        }
+        Ok(())
+    }
 
     /// Tries to end a run with one commit: applies a rule to the records of its key, releases the
     /// lease, and adds the entry with its context to the history. Returns whether the lease has
@@ -205,6 +240,9 @@ pub trait Records {
 /// A pure function that reads and changes the rows of a key.
 pub type Rule<'a> = dyn Fn(&mut Rows, Now) -> RuleAnswer + Sync + 'a;
 
+/// A rule for the rows of any of several keys.
+pub(crate) type KeyRule<'a> = dyn Fn(&Key, &mut Rows, Now) + Sync + 'a;
+
 /// What a [`Rule`] returns. It is boxed, because a method of `dyn Backend` cannot be generic.
 pub type RuleAnswer = Box<dyn Any + Send>;
 
@@ -225,6 +263,17 @@ pub trait History {
     /// Records the end of a lease that is already over.
     fn record(&mut self, _entry: &Entry) -> Result<()> {
         Ok(())
+    }
+
+    /// Like `record`, for several entries.
+    fn record_all(&mut self, entries: &[Entry]) -> Result<()> {
+        entries.iter().try_for_each(|entry| self.record(entry))
+    }
+
+    /// Deletes some entries and skip counters older than `keep`, and returns how many. Unlike
+    /// [`sweep`](Admin::sweep), it does not search the lock table.
+    fn sweep_history(&mut self, _keep: Duration) -> Result<u64> {
+        Ok(0)
     }
 
     /// Returns whether a release has left its entry out, because the store had no space for it.

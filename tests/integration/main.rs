@@ -137,6 +137,7 @@ mod commands {
     mod incidents;
     mod interruptions;
     mod lease;
+    mod many_jobs;
     mod mismatches;
     mod month;
     mod prefer;

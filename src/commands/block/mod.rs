@@ -3,10 +3,12 @@
 mod put_off;
 mod wait;
 
+use std::slice;
 use std::time::Duration;
 
-use anyhow::{Context as _, Error};
+use anyhow::Error;
 
+use super::batches::for_each_batch;
 use super::listing::{
     FormerKeys, RowFilter, did_you_mean, find_similar_key, for_each_row, is_unknown, read_overview,
 };
@@ -16,6 +18,7 @@ use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
 use crate::crontab;
 use crate::exit::{Exit, Status};
+use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
 use crate::output::text::list_first_names;
 use crate::output::{self, Console, Suggester, command_for_key};
@@ -37,7 +40,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     let key = required_key(&args.key)?;
     let console = session.console;
     let claimant = config::claimant(&[], args.reason.clone());
-    block_key(&mut session, key, args.length, &claimant)?;
+    block_keys(&mut session, slice::from_ref(key), args.length, &claimant)?;
 
     // The block is already in place, so an error in building the message must not fail the command.
     let hint = unknown_key_hint(&mut session, key).unwrap_or_default();
@@ -47,7 +50,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     console.notice(&format_args!(
         "\"{key}\" is blocked until {until}{others}{hint}"
     ));
-    put_off::report_delayed_runs(&mut session, &[key], args.length);
+    put_off::report_delayed_runs(&mut session, slice::from_ref(key), args.length);
 
     let Some(limit) = wait else {
         return Ok(Exit::SUCCESS);
@@ -104,7 +107,7 @@ pub(super) fn unblock(
 
     let key = required_key(&args.rest.key)?;
     let console = session.console;
-    let was_blocked = unblock_key(&mut session, key)?;
+    let was_blocked = unblock_keys(&mut session, slice::from_ref(key))?;
     if !was_blocked {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!("\"{key}\" was not blocked{hint}"));
@@ -139,14 +142,14 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
         return Ok(Status::NotHeld.into());
     }
 
-    let (kept, blocked): (Vec<&Key>, Vec<&Key>) = keys
+    let (kept, blocked): (Vec<Key>, Vec<Key>) = keys
         .iter()
+        .map(|&key| key.clone())
         .partition(|key| has_longer_block(overview.rows_of(key), args.length));
     let claimant = config::claimant(&PATTERN_COMMAND.map(Into::into), args.reason.clone());
-    for (done, key) in blocked.iter().enumerate() {
-        block_key(&mut session, key, args.length, &claimant)
-            .with_context(|| format!("only {done} of {} keys could be blocked", blocked.len()))?;
-    }
+    for_each_batch(&mut session, &blocked, "blocked", |session, keys| {
+        block_keys(session, keys, args.length, &claimant)
+    })?;
 
     let until = match args.length {
         Some(duration) => output::format_time_from_now(duration),
@@ -211,10 +214,9 @@ fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
         return Ok(Status::NotHeld.into());
     }
 
-    for (done, key) in blocked.iter().enumerate() {
-        unblock_key(&mut session, key)
-            .with_context(|| format!("only {done} of {} keys could be unblocked", blocked.len()))?;
-    }
+    for_each_batch(&mut session, &blocked, "unblocked", |session, keys| {
+        unblock_keys(session, keys).map(drop)
+    })?;
 
     print_keys_in_state(console, "no longer blocked", &blocked);
     if !kept.is_empty() {
@@ -247,40 +249,46 @@ fn describe_kept_blocks(keys: &[Key]) -> String {
     }
 }
 
-fn block_key(
+fn block_keys(
     session: &mut Session,
-    key: &Key,
+    keys: &[Key],
     duration: Option<Duration>,
     claimant: &Claimant,
 ) -> Result<(), Error> {
-    session.write_and_confirm(|store, _| store.block(key, duration, claimant))?;
+    session.write_and_confirm(|store, _| store.block_all(keys, duration, claimant))?;
 
     let what = match duration {
         Some(duration) => format!("blocked for {}", output::format_duration(duration)),
         None => "blocked".to_owned(),
     };
-    record_change(session, key, claimant, &what);
+    record_change(session, keys, claimant, &what);
     Ok(())
 }
 
-/// Returns whether the key was blocked.
-fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
-    // An earlier attempt whose outcome is unknown may have removed the block.
-    let was_blocked =
-        session.write_and_confirm(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
-    if was_blocked {
-        record_change(session, key, &config::claimant(&[], None), "unblocked");
+/// Returns whether any of the keys was blocked.
+fn unblock_keys(session: &mut Session, keys: &[Key]) -> Result<bool, Error> {
+    let unblocked = session.write_and_confirm(|store, doubtful| {
+        let unblocked = store.unblock_all(keys)?;
+        // An earlier attempt whose outcome is unknown may have removed the blocks.
+        Ok(if doubtful { keys.to_vec() } else { unblocked })
+    })?;
+    if unblocked.is_empty() {
+        return Ok(false);
     }
-    Ok(was_blocked)
+
+    let by = config::claimant(&[], None);
+    record_change(session, &unblocked, &by, "unblocked");
+    Ok(true)
 }
 
-/// Updates the job's records and the history. Errors are ignored, because the change has already
-/// taken effect. The job's next start brings its records up to date.
-fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
+/// Updates the jobs' records and the history. Errors are ignored, because the change has already
+/// taken effect. A job's next start brings its records up to date.
+fn record_change(session: &mut Session, keys: &[Key], by: &Claimant, what: &str) {
+    let note_block = |_: &Key, rows: &mut Rows, now| schedule::note_block(rows, now);
     session
-        .write_and_confirm(|store, _| store.amend(key, schedule::note_block))
+        .write_and_confirm(|store, _| store.amend_all(keys, &note_block))
         .ok();
-    operator_entries::record_command(session, key, by.clone(), what).ok();
+    operator_entries::record_command(session, keys, by, what).ok();
 }
 
 /// Prints a line with the keys that are in some state, if there are any.

@@ -11,30 +11,27 @@ use crate::system::moment::StoreTime;
 
 /// Prints a line about the runs that the block delays but does not prevent. `keys` must be sorted.
 /// This is only a hint, so errors are ignored.
-pub(super) fn report_delayed_runs(
-    session: &mut Session,
-    keys: &[&Key],
-    duration: Option<Duration>,
-) {
+pub(super) fn report_delayed_runs(session: &mut Session, keys: &[Key], duration: Option<Duration>) {
     let Some(duration) = duration else { return };
-    let only_key = if let [key] = keys { Some(*key) } else { None };
-    let schedules = session
+    let only_key = if let [key] = keys { Some(key) } else { None };
+    let mut schedules = session
         .ask(|store| store.schedules(only_key))
         .unwrap_or_default();
+    schedules.retain(|state| keys.binary_search(state.job.key()).is_ok());
+
+    let may_be_running: Vec<Key> = schedules
+        .iter()
+        .map(|state| &state.job)
+        .filter(|job| job.may_serve_due_time(job.first_open_due_time(), job.now))
+        .map(|job| job.key().clone())
+        .collect();
+    let rows = session.rows_by_key(&may_be_running).unwrap_or_default();
 
     let mut put_off = Vec::new();
     for state in schedules {
-        let key = state.job.key().clone();
-        if keys.binary_search(&&key).is_err() {
-            continue;
-        }
-
-        let is_running = state
-            .job
-            .may_serve_due_time(state.job.first_open_due_time(), state.job.now)
-            && session
-                .rows(&key)
-                .is_ok_and(|rows| rows.iter().any(Holder::is_running));
+        let is_running = rows
+            .get(state.job.key())
+            .is_some_and(|rows| rows.iter().any(Holder::is_running));
         if let Some(due) = state.due_time_delayed_by_block(state.job.now + duration, is_running) {
             put_off.push((due, state));
         }

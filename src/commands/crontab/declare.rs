@@ -1,12 +1,16 @@
 //! Declares the jobs of a crontab to the store, and compares them with the jobs already stored.
 
+use std::collections::BTreeMap;
+
 use anyhow::Error;
 use jiff::tz::TimeZone;
 
+use crate::commands::batches::for_each_batch;
 use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
+use crate::lock::rules::Rows;
 use crate::output::command_for_key;
 use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
@@ -45,13 +49,25 @@ pub(super) fn declare<'a>(
     declarer: &Declarer,
 ) -> Result<(), Error> {
     let zones = config::cron_zones();
+    // Several entries may share a key. They are declared in order, so they belong to one batch.
+    let mut jobs_by_key: BTreeMap<&Key, Vec<DeclaredJob>> = BTreeMap::new();
     for job in jobs {
-        let key = &job.key;
         let declared = declared_job(job, &zones);
-        let rule = |rows: &mut _, now| schedule::declare(rows, key, &declared, declarer, now);
-        session.write_and_confirm(|store, _| store.amend(key, &rule))?;
+        jobs_by_key.entry(&job.key).or_default().push(declared);
     }
-    Ok(())
+    if jobs_by_key.is_empty() {
+        return Ok(());
+    }
+
+    let rule = |key: &Key, rows: &mut Rows, now| {
+        for declared in jobs_by_key.get(key).into_iter().flatten() {
+            schedule::declare(rows, key, declared, declarer, now);
+        }
+    };
+    let keys: Vec<Key> = jobs_by_key.keys().map(|&key| key.clone()).collect();
+    for_each_batch(session, &keys, "declared", |session, keys| {
+        session.write_and_confirm(|store, _| store.amend_all(keys, &rule))
+    })
 }
 
 /// The last of the `zones` is the host's own. Cron inherits this shell's `TZ` only in a container.

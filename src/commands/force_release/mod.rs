@@ -126,8 +126,10 @@ impl Eviction<'_> {
     fn run(mut self, rows: &[Holder]) -> Result<Exit, Error> {
         let console = self.session.console;
         let mut stopping = Vec::new();
-        for row in rows {
+        let mut progress = ProgressLine::shown_if_slow(console);
+        for (done, row) in rows.iter().enumerate() {
             if must_wait_for_holder(row, self.args.now) {
+                progress.update(&format!("revoking lease {} of {}", done + 1, rows.len()));
                 self.revoke(row)?;
                 stopping.push(Awaited {
                     row,
@@ -135,6 +137,7 @@ impl Eviction<'_> {
                 });
                 continue;
             }
+            progress.clear();
             let was_there = self.remove("removed", row)?;
             if !was_there {
                 console.warn(&format!(
@@ -143,6 +146,7 @@ impl Eviction<'_> {
                 ));
             }
         }
+        progress.clear();
 
         if self.args.yes {
             for advice in stopping

@@ -237,22 +237,8 @@ fn draw_chart(
     from: HostTime,
 ) -> Result<(), Error> {
     let mut progress = ProgressLine::shown_if_slow(session.console);
-    let mut count = 0;
-    let show_progress = |page: &[Entry]| {
-        count += page.len();
-        progress.update(&format!("read {count} history entries so far"));
-    };
-    let entries = Matches::search(
-        &mut session,
-        query,
-        scope(args),
-        from,
-        u32::MAX,
-        show_progress,
-    )?
-    .entries;
-    // The next calls may print a warning.
-    progress.clear();
+    let entries =
+        Matches::search(&mut session, query, scope(args), from, u32::MAX, |_| ())?.entries;
 
     let skips = if args.host.is_some() {
         // Skips are not counted by host.
@@ -275,7 +261,7 @@ fn draw_chart(
             .retain(|key, _| keys_of_host.contains(key));
     }
 
-    progress.update(&format!("drawing {count} history entries"));
+    progress.update(&format!("drawing {} history entries", entries.len()));
     let grouping = args.timeline.unwrap_or(LanesArg::Key);
     // If the limit has cut off older entries, the chart starts after them.
     let is_whole = (entries.len() as u64) < query.limit.into();

@@ -7,6 +7,7 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::lock::{Claimant, Entry, Query, Token};
+use crate::output::ProgressLine;
 use crate::schedule::is_name_of;
 use crate::store::HostMatch;
 use crate::store::{Backend, HistoryPage, Span, StoreError};
@@ -119,6 +120,7 @@ impl Matches {
         let mut entries = Vec::new();
         let mut count = 0;
         let mut bounds = None;
+        let mut progress = ProgressLine::shown_if_slow(session.console);
 
         let from = from.taken_as_store_time().unix_millis();
         let mut rest = Some(Span { from, ..Span::ALL });
@@ -139,6 +141,7 @@ impl Matches {
                 entries.push(entry);
             }
 
+            progress.update(&format!("searching the history: {count} entries so far"));
             if count > room {
                 entries.clear();
             }

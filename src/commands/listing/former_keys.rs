@@ -121,6 +121,7 @@ impl AllKeys {
             page.into_iter()
                 .filter(|key| !Entry::is_key_for_operator_commands(key)),
         );
+        session.show_progress(&format!("found {} keys in the history", self.keys.len()));
         Ok(self.after.is_some())
     }
 

@@ -22,6 +22,10 @@ pub(in crate::commands) fn read_overview(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<Overview, Error> {
+    session.with_progress(|session| read_and_diagnose(session, filter))
+}
+
+fn read_and_diagnose(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let mut overview = Overview {
         now: clock::host_time(),
         suggester: Suggester::current(),
@@ -93,6 +97,7 @@ fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview
     let mut rows = Vec::new();
     for_each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
 
+    session.show_progress("reading the schedules");
     let Declarations {
         mut schedules,
         mut services,
@@ -115,6 +120,7 @@ fn read_waiters_runs_and_skips(
     filter: &RowFilter,
     overview: &mut Overview,
 ) -> Result<(), Error> {
+    session.show_progress("reading the waiters");
     overview.waiters = waiters(session, filter)?;
     if !overview.waiters.is_empty() {
         overview.deadlocks = find_deadlocks(session, filter, overview)?;
@@ -139,9 +145,11 @@ fn find_deadlocks(
     }
 
     let waiters = waiters(session, &RowFilter::default())?;
-    let mut rows = Vec::new();
-    for key in waiters.keys() {
-        rows.extend(session.rows(key)?);
-    }
+    let keys: Vec<_> = waiters.keys().cloned().collect();
+    let rows: Vec<_> = session
+        .rows_by_key(&keys)?
+        .into_values()
+        .flatten()
+        .collect();
     Ok(Deadlock::find(&rows, &waiters))
 }

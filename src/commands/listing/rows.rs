@@ -5,12 +5,9 @@ use std::collections::HashMap;
 use anyhow::Error;
 
 use super::filter::RowFilter;
-use crate::commands::session::Session;
+use crate::commands::session::{FEW_KEYS, Session};
 use crate::lock::{Holder, Key, Waiter};
 use crate::schedule::ScheduleState;
-
-/// Number of rows in memory at a time.
-const PAGE: u32 = 1000;
 
 /// Passes the selected rows to `each`, a page at a time. Returns whether every named key is held.
 pub(in crate::commands) fn for_each_page(
@@ -19,9 +16,10 @@ pub(in crate::commands) fn for_each_page(
     mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
 ) -> Result<bool, Error> {
     if !filter.keys.is_empty() {
+        let mut rows_by_key = session.rows_by_key(&filter.keys)?;
         let mut all_held = true;
         for key in &filter.keys {
-            let mut rows = session.rows(key)?;
+            let mut rows = rows_by_key.remove(key).unwrap_or_default();
             all_held &= rows.iter().any(|row| row.state.is_live());
             rows.retain(|row| filter.shows(row));
             each(rows)?;
@@ -29,18 +27,11 @@ pub(in crate::commands) fn for_each_page(
         return Ok(all_held);
     }
 
-    let mut after = None;
-    loop {
-        let mut page = session.ask(|store| store.page(after.as_ref(), PAGE))?;
-        page.rows
-            .retain(|row| filter.shows(row) && !row.is_intent());
-        each(page.rows)?;
-
-        after = page.next;
-        if after.is_none() {
-            return Ok(true);
-        }
-    }
+    session.for_each_page(|mut rows| {
+        rows.retain(|row| filter.shows(row));
+        each(rows)
+    })?;
+    Ok(true)
 }
 
 /// Like [`for_each_page`], a row at a time.
@@ -60,9 +51,9 @@ pub(in crate::commands) fn waiters(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<HashMap<Key, Vec<Waiter>>, Error> {
-    let keys = match filter.keys.as_slice() {
-        [] => vec![None],
-        keys => keys.iter().map(Some).collect(),
+    let keys = match filter.keys.len() {
+        1..=FEW_KEYS => filter.keys.iter().map(Some).collect(),
+        _ => vec![None],
     };
 
     let mut waiters: HashMap<Key, Vec<Waiter>> = HashMap::new();
@@ -70,6 +61,9 @@ pub(in crate::commands) fn waiters(
         for waiter in session.ask_if_permitted(|store| store.waiters(key))? {
             waiters.entry(waiter.key.clone()).or_default().push(waiter);
         }
+    }
+    if !filter.keys.is_empty() {
+        waiters.retain(|key, _| filter.keys.contains(key));
     }
     Ok(waiters)
 }

@@ -45,7 +45,8 @@ pub(super) fn read_runs_of_all_keys(
     }
 
     let mut failed = Vec::new();
-    for keys in quiet.chunks(KEYS_PER_BATCH as usize) {
+    for (batch, keys) in quiet.chunks(KEYS_PER_BATCH as usize).enumerate() {
+        show_progress(session, "last run", batch, quiet.len());
         let searches: Vec<_> = keys.iter().map(|key| (key.clone(), Span::ALL)).collect();
         for entry in
             session.ask_if_permitted(|store| store.last_entries(&searches, Ends::All, 1))?
@@ -61,6 +62,11 @@ pub(super) fn read_runs_of_all_keys(
         }
     }
     read_runs(session, &failed, filter.purpose, overview)
+}
+
+fn show_progress(session: &mut Session, what: &str, batch: usize, total: usize) {
+    let done = batch * KEYS_PER_BATCH as usize;
+    session.show_progress(&format!("read the {what} of {done} of {total} keys"));
 }
 
 fn is_busy_or_overdue(overview: &Overview, key: &Key) -> bool {
@@ -81,7 +87,9 @@ pub(in crate::commands) fn read_runs(
     purpose: Purpose,
     overview: &mut Overview,
 ) -> Result<(), Error> {
-    for keys in keys.chunks(KEYS_PER_BATCH as usize) {
+    let total = keys.len();
+    for (batch, keys) in keys.chunks(KEYS_PER_BATCH as usize).enumerate() {
+        show_progress(session, "recent runs", batch, total);
         let recent = session.ask_if_permitted(|store| {
             let successes_in = |key: &Key| {
                 if purpose == Purpose::Diagnosis && overview.facts(key).is_only_a_service() {

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -21,6 +22,12 @@ const LINE_MAX: usize = 4000;
 /// How long to wait for a slow reader, in milliseconds. A slower one misses the line,
 /// because a log must not delay a renewal.
 const SLOW_READER_TIMEOUT_MS: u8 = 50;
+
+/// Clears the line with the cursor (ECMA-48, EL).
+const CLEAR_LINE: &[u8] = b"\r\x1b[2K";
+
+/// Whether the terminal shows a progress line. Global, because any warning may interrupt it.
+static HAS_PROGRESS_LINE: AtomicBool = AtomicBool::new(false);
 
 /// The fields that all JSON log lines share.
 #[derive(Debug)]
@@ -117,9 +124,23 @@ fn write_for_terminal(lay_out: impl FnOnce(usize) -> String) {
     write(&(truncate_to_bytes(lines.trim_end(), LINE_MAX).to_owned() + "\n"));
 }
 
+/// Writes a line without its end, which the next message replaces.
+pub(super) fn draw_progress_line(text: &str) {
+    clear_progress_line();
+    io::stderr().write_all(text.as_bytes()).ok();
+    HAS_PROGRESS_LINE.store(true, Ordering::Relaxed);
+}
+
+pub(super) fn clear_progress_line() {
+    if HAS_PROGRESS_LINE.swap(false, Ordering::Relaxed) {
+        io::stderr().write_all(CLEAR_LINE).ok();
+    }
+}
+
 fn write(text: &str) {
     // A closed or broken stderr must not change anything else.
     if is_stderr_ready() {
+        clear_progress_line();
         io::stderr().write_all(text.as_bytes()).ok();
     }
 }

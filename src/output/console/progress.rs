@@ -1,16 +1,13 @@
 //! A line that shows the progress of a wait.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use super::Console;
-use super::lines::{is_json, write_line};
+use super::lines::{clear_progress_line, draw_progress_line, is_json, write_line};
 use crate::output::screen::{shortened, terminal_size};
 use crate::output::text::sanitize;
 use crate::system::clock::{self, Tick};
-
-/// Clears the line with the cursor (ECMA-48, EL).
-const CLEAR_LINE: &[u8] = b"\r\x1b[2K";
 
 /// A progress line: updated in place on a terminal, and repeated periodically elsewhere.
 pub(crate) struct ProgressLine {
@@ -59,7 +56,6 @@ impl ProgressLine {
         if self.shown == line {
             return;
         }
-        self.clear();
 
         // A wrapped line could not be cleared.
         let (width, _) = terminal_size(&io::stderr());
@@ -67,14 +63,14 @@ impl ProgressLine {
             &sanitize(&format!("dblock: {line}")),
             width.saturating_sub(1),
         );
-        io::stderr().write_all(text.as_bytes()).ok();
+        draw_progress_line(&text);
         line.clone_into(&mut self.shown);
     }
 
     /// Clears the line to make room for another one.
     pub(crate) fn clear(&mut self) {
         if !self.shown.is_empty() {
-            io::stderr().write_all(CLEAR_LINE).ok();
+            clear_progress_line();
             self.shown.clear();
         }
     }

@@ -15,8 +15,8 @@ use crate::lock::{
 use crate::store::contract::{Admin, Link, Locks, Waiters};
 use crate::store::queue::{LookPlan, Queue, QueueStep, QueueStore, QueueView, step};
 use crate::store::sql::{
-    self, Exchange, Handle, LastRecords, LockTable, OnSuccessRow, Packet, Result, SqlClient,
-    SqlState, SqlStore, StatementResult, Tables, read_holders, read_row,
+    self, Exchange, Handle, KEYS_PER_CALL, LastRecords, LockTable, OnSuccessRow, Packet, Result,
+    SqlClient, SqlState, SqlStore, StatementResult, Tables, read_holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
@@ -426,21 +426,50 @@ impl Locks for PostgresStore {
     }
 
     fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.client
-            .ask(locks::block_sql(key, duration, claimant))
-            .map(drop)
+        self.block_all(slice::from_ref(key), duration, claimant)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let delete_any = SQL.delete_locks_sql(&SQL.matches_slot_sql(key, BLOCK_SLOT));
+        Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
+    }
+
+    fn keys_per_call(&self) -> usize {
+        KEYS_PER_CALL
+    }
+
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        let statements = keys
+            .iter()
+            .map(|key| locks::block_sql(key, duration, by))
+            .collect();
+        self.client.transact(statements).map(drop)
+    }
+
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
         let mut packet = Packet::default();
-        let in_force = packet.push(format!("{delete_any} AND expire_at>{NOW}"));
-        packet.push(delete_any);
-        let woken = queue::push_commit_and_wake(key, &mut packet);
+        let mut deleted_in_force = Vec::new();
+        for key in keys {
+            let delete_any = SQL.delete_locks_sql(&SQL.matches_slot_sql(key, BLOCK_SLOT));
+            deleted_in_force.push(packet.push(format!("{delete_any} AND expire_at>{NOW}")));
+            packet.push(delete_any);
+        }
+        let wakes: Vec<_> = keys
+            .iter()
+            .map(|key| queue::push_commit_and_wake(key, &mut packet))
+            .collect();
 
         let exchange = self.client.exchange(&packet);
-        queue::wake_local_waiters(exchange.get(woken));
-        Ok(exchange.answer(in_force)?.affected > 0)
+        for woken in wakes {
+            queue::wake_local_waiters(exchange.get(woken));
+        }
+
+        let mut unblocked = Vec::new();
+        for (key, deleted) in keys.iter().zip(deleted_in_force) {
+            if exchange.answer(deleted)?.affected > 0 {
+                unblocked.push(key.clone());
+            }
+        }
+        Ok(unblocked)
     }
 }
 

@@ -210,6 +210,11 @@ impl Locks for Connection {
         self.write(|store| Locks::block(store, key, duration, claimant))
     }
 
+    /// With 1, a command could start threads, which belong to no simulated host.
+    fn keys_per_call(&self) -> usize {
+        100
+    }
+
     fn unblock(&mut self, key: &Key) -> Result<bool> {
         self.write(|store| Locks::unblock(store, key))
     }

@@ -46,7 +46,7 @@ pub(super) use server::{
 pub(super) use state::SqlState;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use store::{LastRecords, SqlStore};
-pub(super) use tables::{Tables, ending_filter_sql, page_from_rows, sort_direction};
+pub(super) use tables::{KEYS_PER_CALL, Tables, ending_filter_sql, page_from_rows, sort_direction};
 pub(super) use upgrade::{
     ASK_TO_CORRECT, Addition, BEFORE_GRANTS, IF_NOT_ALLOWED_TO_CREATE, administrator_advice,
     incomplete_schema_finding, partly_checked_finding, schema_finding,

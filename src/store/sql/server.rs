@@ -1,5 +1,6 @@
 //! Code shared by MySQL and PostgreSQL, where the server decides about leases.
 
+use std::collections::HashMap;
 use std::fmt::Display;
 use std::ops::Range;
 use std::time::Duration;
@@ -47,6 +48,40 @@ pub(crate) trait LockTable: Tables + SqlClient {
             rows: Rows::new(),
             now: time.read(read_now)?.pop().unwrap_or_default(),
         })
+    }
+
+    /// Reads the rows of several keys at one moment. Keys without rows are left out.
+    fn read_keys(&mut self, keys: &[Key]) -> Result<(HashMap<Key, Rows>, Now)> {
+        let mut packet = Packet::default();
+        let found = packet.push(Self::select_locks_sql(&Self::SQL.matches_keys_sql(keys)));
+        let time = packet.push(format!("SELECT {} AS now_ms", Self::SQL.clock));
+        let exchange = self.exchange(&packet);
+
+        let mut by_key: HashMap<Key, Rows> = HashMap::new();
+        for (row, _) in exchange.answer(found)?.read(read_row)? {
+            let rows = by_key.entry(row.grant.key.clone()).or_default();
+            rows.insert(row.grant.slot, row);
+        }
+        let now = exchange.answer(time)?.read(read_now)?.pop();
+        Ok((by_key, now.unwrap_or_default()))
+    }
+
+    /// Executes statements with one commit, and returns how many rows each has changed.
+    fn transact(&mut self, statements: Vec<String>) -> Result<Vec<u64>> {
+        let count = statements.len();
+        let answers = match Self::BEGIN_AND_COMMIT {
+            _ if count == 0 => Vec::new(),
+            Some([begin, commit]) if count > 1 => {
+                let framed = [vec![begin.to_owned()], statements, vec![commit.to_owned()]].concat();
+                // Do not leave a transaction open.
+                let answers = self
+                    .exchange_all(&framed)
+                    .inspect_err(|_| self.disconnect());
+                answers?.into_iter().skip(1).take(count).collect()
+            }
+            _ => self.exchange_all(&statements)?,
+        };
+        Ok(answers.iter().map(|answer| answer.affected).collect())
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {

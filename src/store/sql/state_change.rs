@@ -43,6 +43,56 @@ pub(super) fn change_state<L: LockTable, T>(
     )))
 }
 
+/// Like [`change_state`] for each key, but the keys share their round trips: one for the read, one
+/// for the first write of each key, one for the second, and so on.
+pub(super) fn change_states<L: LockTable>(
+    table: &mut L,
+    keys: &[Key],
+    rule: impl Fn(&Key, &mut Rows, Now),
+) -> Result<()> {
+    let change_alone = |table: &mut L, key: &Key| {
+        change_state(table, key, &[], None, |rows, now| rule(key, rows, now))
+    };
+    if keys.len() < 2 {
+        return keys.iter().try_for_each(|key| change_alone(table, key));
+    }
+
+    let (mut stored, now) = table.read_keys(keys)?;
+    let mut changes = Vec::new();
+    for key in keys {
+        let before = stored.remove(key).unwrap_or_default();
+        let mut rows = before.clone();
+        rule(key, &mut rows, now);
+        changes.push((key, StateChange::between::<L>(&before, &rows)));
+    }
+
+    let mut conflicts = Vec::new();
+    let most_writes = changes.iter().map(|(_, change)| change.writes.len()).max();
+    for step in 0..most_writes.unwrap_or(0) {
+        let (writers, statements): (Vec<&Key>, Vec<String>) = changes
+            .iter()
+            .filter_map(|(key, change)| Some((*key, change.writes.get(step)?.statement.clone())))
+            .unzip();
+        for (key, affected) in writers.into_iter().zip(table.transact(statements)?) {
+            if affected == 0 {
+                conflicts.push(key);
+            }
+        }
+        changes.retain(|(key, _)| !conflicts.contains(key));
+    }
+
+    let deletions = changes
+        .iter()
+        .flat_map(|(_, change)| &change.removed)
+        .map(|grant| L::SQL.delete_locks_sql(&L::SQL.matches_grant_sql(grant)))
+        .collect();
+    table.transact(deletions)?;
+
+    conflicts
+        .into_iter()
+        .try_for_each(|key| change_alone(table, key))
+}
+
 #[derive(Debug)]
 pub(super) struct StateChange {
     writes: Vec<Write>,

@@ -12,6 +12,9 @@ use crate::store::RunContext;
 use crate::store::queue::WaiterAhead;
 use crate::store::{SWEEP_BATCH_SIZE, WAITER_FORGOTTEN};
 
+/// How many entries go at a time if the transaction locks nothing but old history.
+const HISTORY_BATCH_SIZE: u32 = 1000;
+
 /// Leases, where the server decides. These must agree with [`crate::lock::rules`].
 impl Dialect {
     /// Matches a row that does not prevent a grant. The subtraction cannot overflow, whatever
@@ -282,28 +285,51 @@ impl Dialect {
         let key = self.matches_keys_sql(key);
         let before = self.time_ago_sql(keep);
         let which = format!("{key} AND hour_at<{before}-{HOUR}");
-        self.delete_batch_sql("skip", "lock_key,hour_at,cause", &which, "hour_at")
+        self.delete_batch_sql(
+            "skip",
+            "lock_key,hour_at,cause",
+            &which,
+            "hour_at",
+            SWEEP_BATCH_SIZE,
+        )
     }
 
     /// Deletes some waiters that are gone, and entries and counters older than `keep`.
     pub(crate) fn sweep_statements(&self, keep: Duration) -> [String; 3] {
         let is_gone = format!("NOT ({})", self.is_waiting_sql(None));
-        let is_old = format!("ended_at<{}", self.time_ago_sql(keep));
         [
-            self.delete_batch_sql("waiter", "waiter_id", &is_gone, "place"),
-            self.delete_batch_sql("history", "token,owner_id", &is_old, "ended_at"),
+            self.delete_batch_sql("waiter", "waiter_id", &is_gone, "place", SWEEP_BATCH_SIZE),
+            self.delete_old_entries_sql(keep, SWEEP_BATCH_SIZE),
             self.trim_skips_sql(None, keep),
         ]
     }
 
-    fn delete_batch_sql(&self, table: &str, unique: &str, which: &str, order: &str) -> String {
+    /// Deletes some entries and counters older than `keep`.
+    pub(crate) fn sweep_history_statements(&self, keep: Duration) -> [String; 2] {
+        [
+            self.delete_old_entries_sql(keep, HISTORY_BATCH_SIZE),
+            self.trim_skips_sql(None, keep),
+        ]
+    }
+
+    fn delete_old_entries_sql(&self, keep: Duration, limit: u32) -> String {
+        let is_old = format!("ended_at<{}", self.time_ago_sql(keep));
+        self.delete_batch_sql("history", "token,owner_id", &is_old, "ended_at", limit)
+    }
+
+    fn delete_batch_sql(
+        &self,
+        table: &str,
+        unique: &str,
+        which: &str,
+        order: &str,
+        limit: u32,
+    ) -> String {
         let table = self.table(table);
         let which = if self.limits_deletes {
-            format!("{which} ORDER BY {order} LIMIT {SWEEP_BATCH_SIZE}")
+            format!("{which} ORDER BY {order} LIMIT {limit}")
         } else {
-            format!(
-                "({unique}) IN (SELECT {unique} FROM {table} WHERE {which} LIMIT {SWEEP_BATCH_SIZE})"
-            )
+            format!("({unique}) IN (SELECT {unique} FROM {table} WHERE {which} LIMIT {limit})")
         };
         format!("DELETE FROM {table} WHERE {which}")
     }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt::Debug;
+use std::slice;
 use std::time::Duration;
 
 use super::dialect::Assignment;
@@ -9,7 +10,7 @@ use super::optional_columns::needs_extra_columns;
 use super::packet::{Exchange, Handle, Packet, SqlClient, StatementResult};
 use super::server::{KeyRows, LockTable, age_to_trim, read_row, read_rows_as};
 use super::state::SqlState;
-use super::state_change::{StateChange, change_state};
+use super::state_change::{StateChange, change_state, change_states};
 use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ends, Entry, Grant, Key, Now, Query, Released, Skip, Skips, retired_slots};
@@ -18,7 +19,7 @@ use crate::schedule;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
-use crate::store::contract::{Amendment, Rule, RuleAnswer};
+use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
 use crate::store::history::HostMatch;
 use crate::store::{HistoryPage, Result, Retention, RunContext, RunCounts, Span};
 
@@ -195,6 +196,10 @@ impl<S: SqlStore> Records for S {
         Ok(vec![answer])
     }
 
+    fn amend_all(&mut self, keys: &[Key], rule: &KeyRule<'_>) -> Result<()> {
+        self.with_state_client(false, |client| change_states(client, keys, rule))
+    }
+
     fn release_with_records(
         &mut self,
         entry: &Entry,
@@ -284,11 +289,23 @@ impl<S: SqlStore> Records for S {
 
 impl<S: SqlStore> History for S {
     fn record(&mut self, entry: &Entry) -> Result<()> {
+        self.record_all(slice::from_ref(entry))
+    }
+
+    fn record_all(&mut self, entries: &[Entry]) -> Result<()> {
         if self.writes_history() {
-            let insert = self.insert_entry_sql(entry);
-            self.client().ask(insert)?;
+            let inserts = entries
+                .iter()
+                .map(|entry| self.insert_entry_sql(entry))
+                .collect();
+            self.client().transact(inserts)?;
         }
         Ok(())
+    }
+
+    fn sweep_history(&mut self, keep: Duration) -> Result<u64> {
+        let statements = S::Client::SQL.sweep_history_statements(keep);
+        Ok(self.client().transact(statements.into())?.iter().sum())
     }
 
     fn has_found_history_full(&mut self) -> bool {

@@ -20,6 +20,9 @@ const ENTRIES_PER_PAGE: usize = 4000;
 /// How many keys or grants one statement names.
 const BATCH_SIZE: usize = 100;
 
+/// How many keys one transaction changes.
+pub(crate) const KEYS_PER_CALL: usize = 100;
+
 /// How many entries make a history large: about 16 MB.
 const LARGE_HISTORY: u32 = 50_000;
 

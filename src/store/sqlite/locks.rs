@@ -208,6 +208,13 @@ impl Transaction<'_> {
         Ok(Swept::from_counts(&counts, over.len(), over.into_iter()))
     }
 
+    pub(super) fn sweep_history(&self, keep: Duration) -> Result<u64> {
+        SQL.sweep_history_statements(keep)
+            .iter()
+            .map(|statement| self.write(statement))
+            .sum()
+    }
+
     /// The first token of a boot is larger than all that a crash of the host may have lost.
     pub(super) fn next_token(&self) -> Result<NextToken> {
         let query = "SELECT token, dblock_boot.boot_id AS boot FROM dblock_counter, dblock_boot";

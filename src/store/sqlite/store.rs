@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,10 +22,10 @@ use crate::records::{self, Mark};
 use crate::schedule;
 use crate::store::Declarations;
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
-use crate::store::contract::{Amendment, Rule, RuleAnswer};
+use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
 use crate::store::history::HostMatch;
 use crate::store::queue::QueueStep;
-use crate::store::sql::{Result, Tables};
+use crate::store::sql::{KEYS_PER_CALL, Result, Tables};
 use crate::store::{
     Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Released,
     Renewed, Retention, Revive, RunContext, RunCounts, Span, Swept, WAITER_FORGOTTEN, WRITABLE,
@@ -270,16 +271,39 @@ impl Locks for SqliteStore {
     }
 
     fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.transact(Immediate, |tx| {
-            let token = tx.take_token(tx.next_token()?)?;
-            tx.apply(key, |rows, now| {
-                rules::block(rows, key, duration, claimant, token, now);
-            })
-        })
+        self.block_all(slice::from_ref(key), duration, claimant)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.write_if_exists(false, |tx| tx.apply(key, rules::unblock))
+        Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
+    }
+
+    fn keys_per_call(&self) -> usize {
+        KEYS_PER_CALL
+    }
+
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.transact(Immediate, |tx| {
+            for key in keys {
+                let token = tx.take_token(tx.next_token()?)?;
+                tx.apply(key, |rows, now| {
+                    rules::block(rows, key, duration, by, token, now);
+                })?;
+            }
+            Ok(())
+        })
+    }
+
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        self.write_if_exists(Vec::new(), |tx| {
+            let mut unblocked = Vec::new();
+            for key in keys {
+                if tx.apply(key, rules::unblock)? {
+                    unblocked.push(key.clone());
+                }
+            }
+            Ok(unblocked)
+        })
     }
 }
 
@@ -333,6 +357,13 @@ impl Records for SqliteStore {
         }
     }
 
+    fn amend_all(&mut self, keys: &[Key], rule: &KeyRule<'_>) -> Result<()> {
+        self.transact(Immediate, |tx| {
+            keys.iter()
+                .try_for_each(|key| tx.apply(key, |rows, now| rule(key, rows, now)))
+        })
+    }
+
     fn await_replicas(&mut self) -> Result<()> {
         Ok(())
     }
@@ -344,10 +375,20 @@ impl Records for SqliteStore {
 
 impl History for SqliteStore {
     fn record(&mut self, entry: &Entry) -> Result<()> {
+        self.record_all(slice::from_ref(entry))
+    }
+
+    fn record_all(&mut self, entries: &[Entry]) -> Result<()> {
         if !self.limits.history {
             return Ok(());
         }
-        self.write_if_exists((), |tx| tx.record(entry))
+        self.write_if_exists((), |tx| {
+            entries.iter().try_for_each(|entry| tx.record(entry))
+        })
+    }
+
+    fn sweep_history(&mut self, keep: Duration) -> Result<u64> {
+        self.write_if_exists(0, |tx| tx.sweep_history(keep))
     }
 
     fn has_found_history_full(&mut self) -> bool {

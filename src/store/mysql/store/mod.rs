@@ -3,6 +3,7 @@
 mod attempt;
 mod release;
 
+use std::slice;
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
@@ -11,7 +12,7 @@ use super::group::GroupNeed;
 use super::queue::{MysqlQueue, pass_queue_lock_sql};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, MissingColumns, NO_COLUMN};
-use super::sql::{BEGIN, COMMIT, NOW, SQL};
+use super::sql::{NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
@@ -21,8 +22,8 @@ use crate::store::contract::{Admin, Link, Locks, Waiters};
 use crate::store::phrases::RUN_INIT;
 use crate::store::queue::{self, LookPlan, Queue, QueueStep, QueueStore, QueueView};
 use crate::store::sql::{
-    self, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, StatementResult,
-    Tables, read_holders, read_row,
+    self, KEYS_PER_CALL, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
+    StatementResult, Tables, read_holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, LockingSession, Page,
@@ -128,27 +129,6 @@ impl MysqlStore {
             rows => sql::judge_renewal(grant, revive, extended, rows?, &self.client),
         }
     }
-
-    /// Executes statements in one transaction, and returns how many rows each has changed.
-    fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
-        statements.insert(0, BEGIN.to_owned());
-        statements.push(COMMIT.to_owned());
-
-        let answers = match self.client.exchange_all(&statements) {
-            Ok(answers) => answers,
-            Err(error) => {
-                // Do not leave a transaction open.
-                self.client.disconnect();
-                return Err(error);
-            }
-        };
-
-        let inside_transaction = &answers[1..answers.len() - 1];
-        Ok(inside_transaction
-            .iter()
-            .map(|answer| answer.affected)
-            .collect())
-    }
 }
 
 impl Locks for MysqlStore {
@@ -227,17 +207,42 @@ impl Locks for MysqlStore {
     }
 
     fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        let statement = locks::block_sql(key, duration, claimant);
-        self.client
-            .with_group_need(GroupNeed::Online, |client| client.ask(statement))?;
-        Ok(())
+        self.block_all(slice::from_ref(key), duration, claimant)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let delete_any = SQL.delete_locks_sql(&SQL.matches_slot_sql(key, BLOCK_SLOT));
-        let delete_in_force = format!("{delete_any} AND expire_at>{NOW}");
-        let answers = self.client.exchange_all(&[delete_in_force, delete_any])?;
-        Ok(answers[0].affected > 0)
+        Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
+    }
+
+    fn keys_per_call(&self) -> usize {
+        KEYS_PER_CALL
+    }
+
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        let statements = keys
+            .iter()
+            .map(|key| locks::block_sql(key, duration, by))
+            .collect();
+        self.client
+            .with_group_need(GroupNeed::Online, |client| client.transact(statements))?;
+        Ok(())
+    }
+
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        let mut statements = Vec::new();
+        for key in keys {
+            let delete_any = SQL.delete_locks_sql(&SQL.matches_slot_sql(key, BLOCK_SLOT));
+            statements.extend([format!("{delete_any} AND expire_at>{NOW}"), delete_any]);
+        }
+        let counts = self.client.transact(statements)?;
+
+        let deleted_in_force = counts.into_iter().step_by(2);
+        let unblocked = keys
+            .iter()
+            .zip(deleted_in_force)
+            .filter(|(_, count)| *count > 0)
+            .map(|(key, _)| key.clone());
+        Ok(unblocked.collect())
     }
 }
 
@@ -283,7 +288,7 @@ impl Admin for MysqlStore {
             let which = format!("{} AND {is_over}", SQL.matches_grant_sql(&row.grant));
             statements.push(SQL.delete_locks_sql(&which));
         }
-        let counts = self.transact(statements)?;
+        let counts = self.client.transact(statements)?;
 
         let (other_counts, lock_counts) = counts.split_at(counts.len() - found.len());
         let deleted = found
@@ -299,7 +304,7 @@ impl Admin for MysqlStore {
                 let entry = Entry::reported_by_others(row, Ending::Expired, None);
                 insertions.push(self.insert_entry_sql(&entry));
             }
-            self.transact(insertions)?;
+            self.client.transact(insertions)?;
         }
         Ok(swept)
     }
