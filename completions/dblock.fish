@@ -49,7 +49,7 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Report wha
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "resolve" -d 'Say that you have dealt with a job\'s problem'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every, the default is 30s to 5m' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s E -l busy-exit -d 'Exit status if the key is busy' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r -f
@@ -113,7 +113,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-most-once -d 'W
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l service -d 'The job should always be running, and is reported if it is down; implies --wait and --leftovers kill'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every, the default is 30s to 5m' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s E -l busy-exit -d 'Exit status if the key is busy' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r -f

@@ -78,6 +78,9 @@ impl KeyCondition {
         if kind == DiagnosisKind::Failing && may_recover_from_failure(facts) {
             return Self::Undecided;
         }
+        if kind == DiagnosisKind::Late && awaits_takeover(facts) {
+            return Self::Undecided;
+        }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
             return Self::Paused(maintenance_alert(planned, facts, causes));
         }
@@ -215,6 +218,17 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
         && !facts.waiters.is_empty()
         && facts.blocking_row().is_none()
         && !facts.is_overdue()
+}
+
+/// Returns whether a run that was on time has stopped renewing its lease, and another host stands
+/// by to take over. A long run is past its grace by then, and the lease needs up to a third of its
+/// TTL to expire.
+fn awaits_takeover(facts: Facts<'_>) -> bool {
+    let was_on_time = match (facts.schedule, facts.oldest_row(Holder::is_silent)) {
+        (Some(state), Some(run)) => state.job.was_timely_until_silent(run),
+        _ => false,
+    };
+    was_on_time && !facts.waiters.is_empty() && facts.host_of_at_most_once_run().is_none()
 }
 
 /// Returns whether a host has just failed to find or execute the job's program. The key's queue

@@ -77,7 +77,7 @@ pub(crate) enum Notification {
     },
     /// The job has had new gaps of due times without a success.
     Missed(Alert),
-    /// A job with limited tries was started again after an interruption. A restart is independent
+    /// A scheduled job was started again after an interruption. A restart is independent
     /// of the key's state, so the ledger does not record it.
     Restarted { problem: String },
     /// The key may have two jobs. This is sent once, and has no end.

@@ -1,5 +1,5 @@
-//! Warns a recipient, once, that a job with `--tries` was interrupted, and started again for the same
-//! due time. The first interruption uses up no try, so this happens even with `--tries 1`.
+//! Warns a recipient, once, that a scheduled job was interrupted, and started again for the same due
+//! time. The first interruption uses up no try, so this happens even to a job with only one.
 //!
 //! The recovery comes in the same message as the warning. Earlier versions drop what they do not
 //! know from the ledger, so an incident that was opened there might never be closed.

@@ -137,6 +137,25 @@ fn a_run_that_is_being_handed_over_causes_no_alert() {
 }
 
 #[test]
+fn a_long_run_whose_host_has_died_causes_no_alert_while_a_standby_waits() {
+    let first_alert = |events| Recipient::default().after(5, events);
+    assert_eq!(
+        first_alert("daily, grace 1m, ok 25h, silent 55m, waiter"),
+        ""
+    );
+
+    assert_eq!(
+        first_alert("daily, grace 1m, ok 25h, silent 55m"),
+        "LATE Critical"
+    );
+    // This run began far too late, so the job was overdue before its host died.
+    assert_eq!(
+        first_alert("daily, grace 1m, ok 40h, silent 55m, waiter"),
+        "LATE Critical"
+    );
+}
+
+#[test]
 fn no_recovery_is_sent_that_an_earlier_version_would_take_back() {
     let mut recipient = Recipient::default();
     assert_eq!(

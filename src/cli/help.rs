@@ -121,7 +121,7 @@ const FIRST_STEPS: &str = "  \
   dblock alert                             report new problems, for cron to mail
 
   A converted crontab entry; write it on one line:
-  0 2 * * *  dblock run --every '0 2 * * *' --key report --tries 1 --ttl 5m \\
+  0 2 * * *  dblock run --every '0 2 * * *' --key report \\
              --keep-output -- /opt/report.sh
 
   A worker that should always be running on one host:

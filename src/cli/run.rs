@@ -11,6 +11,7 @@ use super::every::parse_every;
 use super::values::{parse_exit_status, parse_slots, parse_up_to_a_year};
 use super::{LockArgs, StoreArgs, StrayWord};
 use crate::durations::{duration, positive_duration};
+use crate::lock::Ttl;
 use crate::schedule::Every;
 
 /// The options that are accepted without `--every`, and then do nothing.
@@ -128,6 +129,9 @@ pub(crate) struct RunOptions {
     /// Whether `timeout` is only a default from the settings.
     #[arg(skip)]
     pub has_default_timeout: bool,
+    /// Whether the TTL follows from `--every`, because neither an option nor a setting gives one.
+    #[arg(skip)]
+    pub has_derived_ttl: bool,
     /// Those of [`OPTIONS_OF_EVERY`] that the command line has. The settings may have them for all keys.
     #[arg(skip)]
     pub own_options_of_every: Vec<&'static str>,
@@ -153,6 +157,24 @@ impl RunOptions {
         match self.conflict() {
             Some(why) => Err(clap::Error::raw(ErrorKind::ArgumentConflict, why)),
             None => Ok(()),
+        }
+    }
+
+    /// Replaces the TTL with the default for the job's schedule, if it has one.
+    pub(crate) fn derive_ttl(&mut self) {
+        if let Some(every) = &self.every {
+            let deadlines = [self.lock.wait.flatten(), self.grace];
+            self.lock.ttl = every.default_ttl(deadlines.into_iter().flatten());
+            self.has_derived_ttl = true;
+        }
+    }
+
+    /// Returns the TTL for a store that allows leases up to `limit`. Only a derived TTL is shortened.
+    pub(crate) fn ttl_within(&self, limit: Duration) -> Ttl {
+        if self.has_derived_ttl {
+            self.lock.ttl.min(Ttl::nearest_to(limit))
+        } else {
+            self.lock.ttl
         }
     }
 

@@ -511,6 +511,7 @@ impl Lock {
             claimant: config::claimant(&[program], self.note.clone()),
             wait_limit: self.wait_limit,
             time_limit: None,
+            may_shorten_ttl: false,
             outwaits_settling: self.wait_limit == WaitLimit::None,
             outwaits_outage: false,
             connect_timeout: self.client.connect_timeout,

@@ -34,6 +34,8 @@ const ROWS_FRESH_FOR: Duration = Duration::from_secs(1);
 pub(super) struct Claim {
     pub key: Key,
     pub ttl: Ttl,
+    /// Whether to accept a shorter TTL if the server refuses this one.
+    pub may_shorten_ttl: bool,
     pub terms: Terms,
     /// The slot that `--slot-by` selects.
     pub slot: Option<u16>,
@@ -64,6 +66,7 @@ impl Claim {
         Self {
             key: args.key.clone(),
             ttl: args.ttl,
+            may_shorten_ttl: false,
             terms: Terms {
                 slots: args.slots,
                 at_least: args.at_least,
@@ -217,6 +220,7 @@ impl Claim {
         let wanted = AcquireParams {
             key: self.key.clone(),
             ttl: self.ttl,
+            may_shorten_ttl: self.may_shorten_ttl,
             terms: self.terms,
             scheduled_start: None,
             condition: self.condition,

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches as _};
 
 use crate::cli::{self, Invocation};
@@ -71,10 +72,18 @@ impl Parsed {
         }
 
         if let Invocation::Run(run) = &mut self.invocation {
+            let has_given_ttl = self
+                .matches
+                .subcommand_matches("run")
+                .is_some_and(|all| all.value_source("ttl") == Some(ValueSource::CommandLine));
+
             run.has_default_timeout = !has_own_timeout;
             run.own_options_of_every = own_options_of_every;
             if !has_own_preference && let Some(hosts) = config::preferred_hosts() {
                 run.prefer = Some(hosts);
+            }
+            if !has_given_ttl {
+                run.derive_ttl();
             }
             run.check(args)?;
         }

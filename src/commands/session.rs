@@ -436,6 +436,7 @@ fn is_config_or_doctor(invocation: &Invocation) -> bool {
 fn required_capability(invocation: &Invocation) -> Option<(&'static str, Requirement)> {
     let history = Requirement::Feature(Feature::History);
     Some(match invocation {
+        Invocation::Run(args) if args.has_derived_ttl => return None,
         Invocation::Run(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
         Invocation::Acquire(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
         Invocation::Renew(args) => ("--ttl", Requirement::Ttl(args.ttl?)),

@@ -10,6 +10,7 @@ use clap::builder::Resettable;
 use super::parsing::{ParseError, Parsed, first_paragraph};
 use crate::cli::{self, Invocation};
 use crate::config::{Settings, Sources};
+use crate::lock::Ttl;
 use crate::store::{self, Requirement};
 
 /// Returns why the configuration file makes `dblock run` with these options fail. It connects to nothing.
@@ -50,15 +51,11 @@ fn settings_errors(
         return BTreeSet::from([error.to_string()]);
     }
 
-    // The password may be in a pipe, which can be read only once.
-    let mut sources = sources.clone();
-    sources.skip_password();
-    let settings = sources.settings().ok().flatten();
-
+    let settings = settings_without_password(sources);
     lines
         .into_iter()
         .filter_map(|options| {
-            find_settings_conflict(&sources, settings.as_ref(), definition, &options)
+            find_settings_conflict(sources, settings.as_ref(), definition, &options)
         })
         .map(|why| {
             format!(
@@ -76,9 +73,7 @@ fn find_settings_conflict(
     definition: &Command,
     options: &[String],
 ) -> Option<String> {
-    let mut args = Vec::from(["dblock", "run"].map(OsString::from));
-    args.extend(options.iter().map(OsString::from));
-    args.extend(["--", "job"].map(OsString::from));
+    let args = command_line(options);
 
     // A line that is wrong by itself says nothing about the file.
     let typed = Parsed::with_definition(definition.clone(), &args).ok()?;
@@ -86,13 +81,43 @@ fn find_settings_conflict(
         .with_defaults(&args, sources)
         .map(|parsed| parsed.invocation)
     {
-        Ok(Invocation::Run(run)) => run.lock.ttl,
+        Ok(Invocation::Run(run)) if !run.has_derived_ttl => run.lock.ttl,
         Ok(_) => return None,
         Err(ParseError::Usage(error)) => return Some(first_paragraph(&error.to_string())),
         Err(ParseError::Settings(error)) => return Some(error.to_string()),
     };
 
     store::refusal(&*settings?.endpoint, &[("--ttl", Requirement::Ttl(ttl))])
+}
+
+/// Returns the TTL that `dblock run` would use with these options. It connects to nothing, so it
+/// assumes a server with stock settings.
+pub(super) fn effective_ttl(sources: &Sources, options: &[String]) -> Option<Ttl> {
+    let args = command_line(options);
+    let parsed = Parsed::as_typed(&args).ok()?;
+    let Invocation::Run(run) = parsed.with_defaults(&args, sources).ok()?.invocation else {
+        return None;
+    };
+
+    let limit = match settings_without_password(sources) {
+        Some(settings) => settings.endpoint.offers().likely_max_ttl(),
+        None => Ttl::MAX,
+    };
+    Some(run.ttl_within(limit))
+}
+
+/// Skips the password because it may be in a pipe, which can be read only once.
+fn settings_without_password(sources: &Sources) -> Option<Settings> {
+    let mut sources = sources.clone();
+    sources.skip_password();
+    sources.settings().ok().flatten()
+}
+
+fn command_line(options: &[String]) -> Vec<OsString> {
+    let mut args = Vec::from(["dblock", "run"].map(OsString::from));
+    args.extend(options.iter().map(OsString::from));
+    args.extend(["--", "job"].map(OsString::from));
+    args
 }
 
 #[cfg(test)]

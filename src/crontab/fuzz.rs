@@ -41,7 +41,7 @@ fn crontabs() {
 /// Checks that a second `--install` asks nothing and changes nothing.
 fn assert_second_install_changes_nothing(table: &Table<'_>) {
     let options = ConvertOptions {
-        mode: Mode::Install { reruns: false },
+        mode: Mode::Install,
         ..OPTIONS
     };
     let install = |table: &Table<'_>| {

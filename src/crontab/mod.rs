@@ -51,4 +51,4 @@ pub(crate) use read::setsid::may_become_setsid;
 pub(crate) use read::table::{NameLookup, Table};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::remedies::Placement;
-pub(crate) use write::wrapper::{ConvertOptions, LONG_TTL, Mode};
+pub(crate) use write::wrapper::{ConvertOptions, Mode};

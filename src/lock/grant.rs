@@ -205,7 +205,7 @@ impl Ttl {
     /// The minimum TTL. Anything shorter leaves no time for a renewal, the grace period and the
     /// safety margin.
     pub const MIN: Duration = Duration::from_secs(1);
-    /// The TTL of a command without `--ttl`.
+    /// The TTL of a command without `--ttl` or `--every`, and the shortest default with `--every`.
     pub(crate) const DEFAULT: Duration = Duration::from_secs(30);
     /// The maximum TTL.
     pub const MAX: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -220,6 +220,12 @@ impl Ttl {
             return Err(TtlError);
         }
         Ok(Self(Duration::from_millis(to_millis(duration))))
+    }
+
+    /// Returns the valid TTL that is nearest to a duration.
+    pub(crate) fn nearest_to(duration: Duration) -> Self {
+        let millis = to_millis(duration.clamp(Self::MIN, Self::MAX));
+        Self(Duration::from_millis(millis))
     }
 
     /// Returns the length.

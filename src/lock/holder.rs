@@ -100,6 +100,11 @@ impl Holder {
             && self.time_since_renewal() <= self.ttl * 2 / 3
     }
 
+    /// Returns whether a run still holds this lease, but has missed a renewal.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.state == State::Held && self.kind == Kind::Run && !self.is_running()
+    }
+
     /// Returns [`Self::acquired_at`] as a `StoreTime`.
     pub(crate) fn grant_time(&self) -> Option<StoreTime> {
         self.acquired_at.map(StoreTime::from_unix_millis)

@@ -9,7 +9,8 @@ use crate::lock::rules::Rows;
 use crate::lock::{Key, LEDGER_SLOTS, Now};
 use crate::system::moment::StoreTime;
 
-/// An answer is `None` if its question has not been asked.
+/// An answer is `None` if its question has not been asked. Versions before 0.3.0 also store
+/// `reruns` and `long_ttl`, so those names must not be reused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Conversion {
@@ -20,10 +21,6 @@ pub(crate) struct Conversion {
     pub before: Option<u32>,
     /// The checksum of the result.
     pub after: u32,
-    #[serde(skip_serializing_if = "is_default")]
-    pub reruns: Option<bool>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub long_ttl: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     pub keep_output: Option<bool>,
     /// The preferred host, or an empty text for none.
@@ -115,13 +112,13 @@ mod tests {
         assert_eq!(Conversion::read_all(&rows).len(), 2);
         assert_eq!(
             codec::encode(&codec::decode_row::<Conversion>(&rows[&1907])),
-            r#"{"host":"a","at":0,"before":9,"after":10,"reruns":false,"prefer":"a","alert":false,"one_host":[4,1],"every_host":[2,3]}"#
+            r#"{"host":"a","at":0,"before":9,"after":10,"prefer":"a","alert":false,"one_host":[4,1],"every_host":[2,3]}"#
         );
     }
 
     #[test]
     fn keep_output_is_stored_as_an_extra_field() {
-        let stored = r#"{"host":"a","at":0,"before":7,"after":8,"reruns":false,"keep_output":true,"one_host":[1],"every_host":[]}"#;
+        let stored = r#"{"host":"a","at":0,"before":7,"after":8,"keep_output":true,"one_host":[1],"every_host":[]}"#;
         let answers = codec::decode::<Conversion>(stored);
         assert_eq!(answers.keep_output, Some(true));
         assert_eq!(codec::encode(&answers), stored);

@@ -1,6 +1,6 @@
 //! What keeps a job from being started twice for one due time, and the restarts that did happen. A
-//! key has no such record until a line limits its tries or has `--wait`, `--prefer` or `CRON_TZ`, a
-//! run is interrupted, or an overdue job gets new times.
+//! key gets this record with its first scheduled run. Before 0.3.0, a plain entry had unlimited
+//! tries, and needed none.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub(crate) struct Repeats {
     /// only the history tells that run from a failure.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) cancelled: u64,
-    /// Whether the line of the last run had `--tries` or `--at-most-once`.
+    /// Whether the last run had a limit on its tries, as all have since 0.3.0.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
     pub(super) is_limited: bool,
     /// The `--wait` of the line that was run or declared last, in milliseconds. Version 0.2.3 drops it.

@@ -62,6 +62,7 @@ impl World {
             },
             wait_limit: self.options.wait_limit,
             time_limit: None,
+            may_shorten_ttl: false,
             outwaits_settling: false,
             outwaits_outage: false,
             connect_timeout: 5 * SECOND,

@@ -4,6 +4,8 @@
 //! reaches a store when a login reads the settings again. A cause that has to be recognised after
 //! it has passed through either is worded with a phrase from here, and recognised only here.
 
+use std::time::Duration;
+
 use super::error::StoreError;
 
 /// How the text of a failed `password-command` begins.
@@ -17,6 +19,24 @@ pub(crate) fn password_command_message(origin: &str, what: &str) -> String {
 /// Returns whether there was no password to try, because `password-command` has failed.
 pub(crate) fn is_failed_password_command(error: &StoreError) -> bool {
     matches!(error, StoreError::Denied(text) if text.contains(PASSWORD_COMMAND))
+}
+
+/// How the advice begins if a server allows only shorter leases. A comma follows the length.
+const USE_SHORTER_TTL: &str = "use a --ttl of at most ";
+
+#[cfg(feature = "zookeeper")]
+pub(super) fn advice_to_shorten_ttl(longest: Duration) -> String {
+    format!("{USE_SHORTER_TTL}{}", humantime::format_duration(longest))
+}
+
+/// Returns the longest lease that a server allows, if it has refused a longer one.
+pub(crate) fn ttl_limit_in(error: &StoreError) -> Option<Duration> {
+    let StoreError::Denied(text) = error else {
+        return None;
+    };
+    let (_, advice) = text.split_once(USE_SHORTER_TTL)?;
+    let (longest, _) = advice.split_once(',')?;
+    humantime::parse_duration(longest).ok()
 }
 
 /// The advice if connecting has taken too long.

@@ -5,16 +5,12 @@ use std::io::{self, IsTerminal as _};
 use anyhow::Error;
 
 use crate::config::ConfigError;
-use crate::crontab::{Addition, ChangedLine, LONG_TTL, Placement, Proposal};
+use crate::crontab::{Addition, ChangedLine, Placement, Proposal};
 use crate::masking;
-use crate::output::{self, Console, format_duration_option};
+use crate::output::{self, Console};
 
 /// How far the text about a job is indented.
 const INDENT: usize = 2;
-
-const INTERRUPTIONS: &str = "if a job is interrupted, for example because its host dies, dblock \
-    restarts it, but only once per due time. To prevent the restart, at the cost of failover, put \
-    '# dblock: --at-most-once' above the job";
 
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {
@@ -197,18 +193,6 @@ impl Dialogue {
         self.choose(&format!("Prefer {host}?"), [("yes", true), ("no", false)])
     }
 
-    /// Returns whether the jobs that are due hourly or less often shall get a long TTL.
-    pub(super) fn wants_long_ttl(self) -> Result<bool, Error> {
-        let ttl = format_duration_option(LONG_TTL);
-        self.blank_line();
-        self.say(&format!(
-            "with the default --ttl, a database restart kills a running job. With --ttl {ttl} the \
-             job survives, but failover from a dead host takes up to {ttl}"
-        ));
-        let question = format!("Use --ttl {ttl} for jobs that are due hourly or less often?");
-        self.choose(&question, [("yes", true), ("no", false)])
-    }
-
     /// Returns whether the store shall keep the output of jobs that fail.
     pub(super) fn wants_to_keep_output(self) -> Result<bool, Error> {
         self.blank_line();
@@ -271,24 +255,15 @@ impl Dialogue {
         );
     }
 
-    /// Returns whether the next host shall run a job that has failed.
-    pub(super) fn wants_reruns(self) -> Result<bool, Error> {
+    /// Says when a converted job is started a second time, which never happens under cron.
+    pub(super) fn explain_restarts(self) {
         self.blank_line();
-        if !self.asks {
-            self.say("a job that fails is not retried before its next due time (--tries 1)");
-            self.say(INTERRUPTIONS);
-            return Ok(false);
-        }
-
+        self.say("as under cron, a job that fails is not retried before its next due time");
         self.say(
-            "cron never retries a job that has failed. dblock can retry it on the next host, but \
-             that is safe only for jobs that can be run twice",
+            "if a job is interrupted, for example because its host dies, dblock restarts it, but \
+             only once per due time. To prevent the restart, at the cost of failover, put \
+             '# dblock: --at-most-once' above the job",
         );
-        self.say(INTERRUPTIONS);
-        self.choose(
-            "Rerun failed jobs on the next host?",
-            [("no", false), ("yes", true)],
-        )
     }
 
     /// Fails unless the user wants the crontab to be replaced.

@@ -16,15 +16,15 @@ use crate::commands::session::Session;
 use crate::commands::trial;
 use crate::config::{self, ConfigError, NO_STORE};
 use crate::crontab::{
-    CronHost as _, ExpectedJob, KeyDoubt, LONG_TTL, Launch, StoreSetting, StoredJob, StoredJobs,
+    CronHost as _, ExpectedJob, KeyDoubt, Launch, StoreSetting, StoredJob, StoredJobs,
 };
 use crate::job::child;
-use crate::lock::{Grant, Key, Owner, Query, Token, Ttl};
+use crate::lock::{Grant, Key, Owner, Query, Token};
 use crate::output::Console;
 use crate::records::Conversion;
 use crate::schedule::Declarer;
 use crate::store::phrases::{self, ShellAdvice};
-use crate::store::{self, Backend, Feature, Requirement, retry};
+use crate::store::{self, Backend, Feature, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
 use crate::system::guides::guide;
@@ -65,8 +65,6 @@ pub(super) struct Inspection {
     pub key_doubts: Vec<(usize, KeyDoubt)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
-    /// The indices of the jobs whose stores and settings allow offering a long TTL.
-    pub may_get_long_ttl: BTreeSet<usize>,
     /// The indices of the jobs for which `--keep-output` makes sense.
     pub may_keep_output: BTreeSet<usize>,
     /// Whether the settings name a preferred host.
@@ -92,9 +90,6 @@ struct Findings {
     known: Vec<StoredJob>,
     /// The hosts whose last run used a dblock older than [`OLDEST_USABLE_VERSION`].
     old_hosts: Vec<String>,
-    /// The keys with no TTL in the settings. Empty unless the store is a server that allows a long
-    /// TTL.
-    open_to_long_ttl: BTreeSet<String>,
     /// The keys with no `keep-output` in the settings. Empty unless the store can keep output.
     open_to_kept_output: BTreeSet<String>,
     has_preference: bool,
@@ -134,9 +129,6 @@ impl Stores<'_> {
             let mut open_doubts = Vec::new();
             for index in indices {
                 let job = &jobs[index];
-                if findings.open_to_long_ttl.contains(job.key.as_str()) {
-                    inspection.may_get_long_ttl.insert(index);
-                }
                 if findings.open_to_kept_output.contains(job.key.as_str()) {
                     inspection.may_keep_output.insert(index);
                 }
@@ -339,8 +331,6 @@ fn examine_store(
         settings.history && !settings.endpoint.offers().lacks.contains(&Feature::History);
     let store_identity = settings.endpoint.identity();
     let is_lock_file = settings.is_lock_file();
-    let long_ttl = [("--ttl", Requirement::Ttl(Ttl::new(LONG_TTL)?))];
-    let allows_long_ttl = !is_lock_file && store::refusal(&*settings.endpoint, &long_ttl).is_none();
 
     // Use the session's store, because the trial's store writes no history.
     let keeps_output = match keys.first() {
@@ -349,15 +339,11 @@ fn examine_store(
     };
 
     let file = session.sources.file()?;
-    let mut open_to_long_ttl = BTreeSet::new();
     let mut open_to_kept_output = BTreeSet::new();
     let mut has_preference = false;
     for key in keys {
         if keeps_output && !config::has_default(file, key, "keep-output")? {
             open_to_kept_output.insert(key.to_string());
-        }
-        if allows_long_ttl && !config::has_default(file, key, "ttl")? {
-            open_to_long_ttl.insert(key.to_string());
         }
         has_preference |= config::has_default(file, key, "prefer")?;
     }
@@ -368,7 +354,6 @@ fn examine_store(
         is_lock_file,
         known: declare::stored_jobs(session, declarer)?,
         old_hosts: hosts_with_old_version(session)?,
-        open_to_long_ttl,
         open_to_kept_output,
         has_preference,
         conversions,

@@ -1,7 +1,6 @@
 //! The steps by which `--install` gets from the old crontab to the new one.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use anyhow::Error;
 
@@ -21,10 +20,6 @@ use crate::crontab::{
 use crate::crontab::{Placement, Proposal, Table};
 use crate::output::text::list_first_names;
 use crate::records::Conversion;
-use crate::schedule::Every;
-
-/// The shortest period for which a long TTL is proposed.
-const HOUR: Duration = Duration::from_secs(3600);
 
 /// The stored answer of a user who wants no preferred host.
 const DECLINED: &str = "";
@@ -92,7 +87,7 @@ impl Installer<'_> {
         }
 
         let program = program_path()?;
-        let options = convert_options(self.args, &program, Mode::Install { reruns: false })?;
+        let options = convert_options(self.args, &program, Mode::Install)?;
         let proposals = crontab::propose(&self.table, &options, self.machine)
             .map_err(|note| self.input.error_for(&note))?;
 
@@ -173,7 +168,7 @@ impl Installer<'_> {
     }
 
     /// Returns the latest answers for exactly these jobs. For different jobs, an answer such as
-    /// "rerun failed jobs" might be wrong. A person who converts the same jobs again on one host
+    /// "keep the output" might be wrong. A person who converts the same jobs again on one host
     /// wants to be asked again.
     fn conversion_to_adopt<'s>(&self, inspection: &'s Inspection) -> Option<&'s Conversion> {
         let jobs = Some(self.table.checksum_of_jobs());
@@ -228,7 +223,7 @@ impl Installer<'_> {
     fn ask_and_plan(
         &self,
         mut proposals: Vec<Proposal>,
-        mut options: ConvertOptions<'_>,
+        options: ConvertOptions<'_>,
         proposed: &Candidate,
         adopted: Option<&Conversion>,
     ) -> Result<InstallPlan, Error> {
@@ -246,18 +241,11 @@ impl Installer<'_> {
             .map(|proposal| proposal.line)
             .collect();
         if !new_lines.is_empty() {
-            let reruns = replies.adopt_or_ask(
-                |conversion| &mut conversion.reruns,
-                || self.dialogue.wants_reruns(),
-            )?;
-            options.mode = Mode::Install { reruns };
+            self.dialogue.explain_restarts();
         }
-        let long_ttl_lines =
-            &self.choose_lines_for_long_ttl(&with_final_keys, &new_lines, &mut replies)?;
         let keep_output_lines =
             &self.choose_lines_for_keep_output(&with_final_keys, &new_lines, &mut replies)?;
         let options = ConvertOptions {
-            long_ttl_lines,
             keep_output_lines,
             ..options
         };
@@ -358,27 +346,6 @@ impl Installer<'_> {
             )),
         }
         Ok(())
-    }
-
-    /// Returns the lines of the draft that get a long TTL.
-    fn choose_lines_for_long_ttl(
-        &self,
-        Candidate { draft, inspection }: &Candidate,
-        new_lines: &[usize],
-        replies: &mut Replies<'_>,
-    ) -> Result<Vec<usize>, Error> {
-        let lines = self.lines_eligible_for_option(draft, new_lines, |index, job| {
-            let is_rare =
-                matches!(&job.every, Every::Calendar(calendar) if calendar.min_and_max_period().0 >= HOUR);
-            inspection.may_get_long_ttl.contains(&index) && is_rare && !job.has_ttl
-        })?;
-
-        let is_wanted = !lines.is_empty()
-            && replies.adopt_or_ask(
-                |conversion| &mut conversion.long_ttl,
-                || self.dialogue.wants_long_ttl(),
-            )?;
-        Ok(if is_wanted { lines } else { Vec::new() })
     }
 
     /// Returns the lines of the draft that get `--keep-output`.
@@ -627,7 +594,7 @@ impl Installer<'_> {
             note.line = draft.original_line(note.line);
         }
         if draft.text != self.input.text {
-            notes.extend(crontab::check_shared_flocks(&table, |line| {
+            notes.extend(crontab::check_shared_flocks(&table, self.machine, |line| {
                 draft.original_line(line)
             }));
         }

@@ -35,7 +35,6 @@ pub(super) fn convert_options<'a>(
         has_password: masking::has_password,
         mode,
         is_scheduler_known: args.install || args.format.is_some(),
-        long_ttl_lines: &[],
         keep_output_lines: &[],
     })
 }

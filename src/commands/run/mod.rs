@@ -116,7 +116,10 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         None
     };
     match obtained.answer {
-        Ok(granted) => Runner::new(&spec, setup, granted, waited, settings).run_job(mail),
+        Ok(granted) => {
+            spec.adopt_granted_ttl(args, granted.ttl);
+            Runner::new(&spec, setup, granted, waited, settings).run_job(mail)
+        }
         Err(refusal) => {
             setup.guard.dismiss();
 

@@ -55,9 +55,12 @@ pub(super) struct RunSpec {
 
 impl RunSpec {
     pub(super) fn new(args: &RunOptions, settings: Option<&config::Settings>) -> Self {
-        let plan = plan_from(args);
+        let store_limit = settings.map_or(Ttl::MAX, |settings| settings.endpoint.offers().ttl[1]);
+        let ttl = args.ttl_within(store_limit);
+        let plan = plan_from(args, ttl);
+
         Self {
-            claim: claim_from(args, plan.kill_after),
+            claim: claim_from(args, ttl, plan.kill_after),
             plan,
             epilogue: epilogue_from(args, settings),
             command: args.command.clone(),
@@ -69,9 +72,18 @@ impl RunSpec {
             every: args.every.clone(),
             trigger: args.trigger,
             policy: policy_from(args),
-            rerun_options: rerun_options(args),
+            rerun_options: rerun_options(args, ttl),
             directory: config::working_directory(),
             stray_word: args.stray_word.clone(),
+        }
+    }
+
+    /// Adopts the TTL of the lease, which a server may have granted for less than the default.
+    pub(super) fn adopt_granted_ttl(&mut self, args: &RunOptions, ttl: Ttl) {
+        if ttl != self.claim.ttl {
+            self.claim.ttl = ttl;
+            self.plan = plan_from(args, ttl);
+            self.rerun_options = rerun_options(args, ttl);
         }
     }
 
@@ -282,7 +294,7 @@ fn is_not_found(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::NotStarted(fault) if fault.kind == Unstarted::NotFound)
 }
 
-fn claim_from(args: &RunOptions, kill_after: Duration) -> Claim {
+fn claim_from(args: &RunOptions, ttl: Ttl, kill_after: Duration) -> Claim {
     let condition = if args.once {
         Some(Condition::Once)
     } else {
@@ -294,6 +306,8 @@ fn claim_from(args: &RunOptions, kill_after: Duration) -> Claim {
         .durable_if(condition.is_some() || args.at_most_once)
         .shared_if(args.shared)
         .service_if(args.service);
+    claim.ttl = ttl;
+    claim.may_shorten_ttl = args.has_derived_ttl;
     claim.time_limit = args.timeout.map(|timeout| TimeLimit {
         duration: timeout.saturating_add(kill_after),
         is_own: !args.has_default_timeout,
@@ -301,8 +315,8 @@ fn claim_from(args: &RunOptions, kill_after: Duration) -> Claim {
     claim
 }
 
-fn plan_from(args: &RunOptions) -> RunPlan {
-    let line = Timeline::new_or_default(args.lock.ttl, args.kill_after);
+fn plan_from(args: &RunOptions, ttl: Ttl) -> RunPlan {
+    let line = Timeline::new_or_default(ttl, args.kill_after);
     RunPlan {
         lease: LeasePlan {
             timeline: line,
@@ -409,6 +423,7 @@ fn options_needing_own_lease(args: &RunOptions) -> Vec<&'static str> {
         // These are not options.
         command: _,
         has_default_timeout: _,
+        has_derived_ttl: _,
         own_options_of_every: _,
         stray_word: _,
     } = args;
@@ -430,10 +445,9 @@ fn options_needing_own_lease(args: &RunOptions) -> Vec<&'static str> {
 
 /// Returns the options for the command that `status` suggests after a failure, such as
 /// `["--timeout", "1h", "--keep-output"]`.
-fn rerun_options(args: &RunOptions) -> Vec<String> {
+fn rerun_options(args: &RunOptions, ttl: Ttl) -> Vec<String> {
     // No `..` here: a new field must not compile until it has its place in this list.
     let RunOptions {
-        lock,
         timeout,
         kill_after,
         at_most_once,
@@ -441,6 +455,8 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
         pass_credentials,
         kill_mode,
         leftovers,
+        // `ttl` is the one that the run has really used.
+        lock: _,
         // The suggestion has these from the schedule, the history and the reader's own settings.
         every: _,
         grace: _,
@@ -466,15 +482,23 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
         success_exit: _,
         // These are not options.
         has_default_timeout: _,
+        has_derived_ttl: _,
         own_options_of_every: _,
         stray_word: _,
     } = args;
 
+    // Even 30 seconds have to be spelt out if the schedule would give the rerun another default.
+    let is_usual_ttl = ttl.get() == Ttl::DEFAULT
+        && args
+            .every
+            .as_ref()
+            .is_none_or(|every| every.default_ttl(args.grace) == ttl);
+
     let mut words = Vec::new();
-    if lock.ttl.get() != Ttl::DEFAULT {
+    if !is_usual_ttl {
         words.extend([
             "--ttl".to_owned(),
-            output::format_duration_option(lock.ttl.get()),
+            output::format_duration_option(ttl.get()),
         ]);
     }
     for (option, duration) in [("--timeout", timeout), ("--kill-after", kill_after)] {

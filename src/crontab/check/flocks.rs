@@ -3,18 +3,23 @@
 
 use std::collections::BTreeMap;
 
+use super::settings::option_arguments;
+use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::launch::Launch;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::steps::flocked_files;
 use crate::crontab::read::table::Table;
 use crate::durations;
+use crate::lock::Ttl;
 use crate::system::shell::quote;
 
 /// Returns a note for each file that several jobs of a converted crontab lock. It is about the first
 /// of their lines, and `number` gives the numbers by which the user knows the others.
 pub(crate) fn check_shared_flocks(
     table: &Table<'_>,
+    host: &dyn CronHost,
     number: impl Fn(usize) -> usize,
 ) -> Vec<LineNote> {
     let mut jobs_by_file: BTreeMap<String, Vec<&JobLine<'_>>> = BTreeMap::new();
@@ -46,7 +51,7 @@ pub(crate) fn check_shared_flocks(
         };
 
         // With the default TTL, the inner lease would be lost in an outage that the outer one survives.
-        let ttl = match longest_ttl(&jobs) {
+        let ttl = match longest_ttl(&jobs, host) {
             Some(ttl) => format!(" --ttl {}", quote(&ttl)),
             None => String::new(),
         };
@@ -69,9 +74,25 @@ fn key_of(job: &JobLine<'_>) -> Option<String> {
     LockedCommand::parse(job)?.value("key").map(str::to_owned)
 }
 
-/// Returns the longest `--ttl` of these entries, as it is written.
-fn longest_ttl(jobs: &[&JobLine<'_>]) -> Option<String> {
+/// Returns the longest TTL of these entries, unless the inner lease has that one anyway.
+fn longest_ttl(jobs: &[&JobLine<'_>], host: &dyn CronHost) -> Option<String> {
     jobs.iter()
-        .filter_map(|job| LockedCommand::parse(job)?.value("ttl").map(str::to_owned))
+        .filter_map(|job| ttl_of(job, host))
         .max_by_key(|ttl| durations::duration(ttl).ok())
+}
+
+/// Returns an entry's `--ttl` as it is written, or else a default other than 30 seconds.
+fn ttl_of(job: &JobLine<'_>, host: &dyn CronHost) -> Option<String> {
+    let locked = LockedCommand::parse(job)?;
+    if let Some(written) = locked.value("ttl") {
+        return Some(written.to_owned());
+    }
+
+    let launch =
+        Launch::from_locked(job, &locked).or_else(|| Launch::from_store_options(job, &[]))?;
+    let ttl = host.effective_ttl(&launch, &option_arguments(&locked))?;
+    if ttl == Ttl::DEFAULT {
+        return None;
+    }
+    Some(humantime::format_duration(ttl).to_string().replace(' ', ""))
 }

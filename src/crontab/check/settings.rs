@@ -63,7 +63,7 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
     notes
 }
 
-fn option_arguments(locked: &LockedCommand<'_>) -> Vec<String> {
+pub(super) fn option_arguments(locked: &LockedCommand<'_>) -> Vec<String> {
     let words = locked.options.iter().map(|option| match &option.value {
         Some(value) => format!("--{}={value}", option.name),
         None => format!("--{}", option.name),

@@ -76,7 +76,8 @@ impl<'a> Launch<'a> {
             words.push(format!("--ttl={ttl}"));
         }
 
-        let mut launch = Self::with_options(job, &locked.program.text, words)?;
+        let is_scheduled = locked.option("every").is_some();
+        let mut launch = Self::with_options(job, &locked.program.text, words, is_scheduled)?;
         launch.needs_durable_record = ["once", "order", "at-most-once"]
             .iter()
             .any(|name| locked.option(name).is_some());
@@ -89,7 +90,7 @@ impl<'a> Launch<'a> {
         store_options: &[ShellToken],
     ) -> Option<Self> {
         let words = store_options.iter().map(|word| word.text.clone());
-        Self::with_options(job, "dblock", words.collect())
+        Self::with_options(job, "dblock", words.collect(), true)
     }
 
     /// Returns the launch that a job at the end of a crontab would have.
@@ -105,17 +106,26 @@ impl<'a> Launch<'a> {
         }
     }
 
-    fn with_options(job: &JobLine<'a>, program: &str, options: Vec<String>) -> Option<Self> {
+    fn with_options(
+        job: &JobLine<'a>,
+        program: &str,
+        options: Vec<String>,
+        is_scheduled: bool,
+    ) -> Option<Self> {
         let mut store = StoreArgs::default();
         let mut ttl = None;
         // Most lines have no such options, and parsing with clap takes longer than everything else.
         if !options.is_empty() {
+            let has_own_ttl = options.iter().any(|word| word.starts_with("--ttl="));
             let start = ["dblock", "run", "--key=any"].map(str::to_owned);
             let words = start.into_iter().chain(options).chain(["job".to_owned()]);
             let matches = cli::command_for("run").try_get_matches_from(words).ok()?;
             let args = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
             store = args.store;
-            ttl = Some(args.lock.ttl);
+            // A scheduled job's default adapts to the store.
+            if has_own_ttl || !is_scheduled {
+                ttl = Some(args.lock.ttl);
+            }
         }
 
         Some(Self {

@@ -115,7 +115,6 @@ pub(crate) struct ExpectedJob<'a> {
     /// The `CRON_TZ` of its first line, and the `TZ`.
     pub cron_tz: Option<String>,
     pub tz: Option<String>,
-    pub has_ttl: bool,
     pub keeps_output: bool,
     /// Whether its command sends both streams elsewhere, so that dblock sees no output.
     pub redirects_output: bool,
@@ -214,7 +213,6 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         wait: length_of("wait"),
         tz: job.zone("TZ").map(str::to_owned),
         cron_tz: job.zone("CRON_TZ").map(str::to_owned),
-        has_ttl: locked.option("ttl").is_some(),
         keeps_output: locked.option("keep-output").is_some(),
         redirects_output: file_for_errors(&job.command[span_of(locked.command)]).is_some(),
         is_dispatcher: locked.value("leftovers") == Some("leave"),

@@ -3,7 +3,7 @@
 use super::*;
 
 const INSTALL: ConvertOptions<'_> = ConvertOptions {
-    mode: Mode::Install { reruns: false },
+    mode: Mode::Install,
     ..OPTIONS
 };
 
@@ -118,7 +118,7 @@ const MIXED: &str = "\
 
 #[test]
 fn answers_become_comments_and_are_not_asked_again() {
-    let start = |hour, key| format!("dblock run --every '0 {hour} * * *' --key {key} --tries 1");
+    let start = |hour, key| format!("dblock run --every '0 {hour} * * *' --key {key}");
     let [report, _, import, ..] = &keys(&MIXED.replace("logrotate", "other"))[..] else {
         panic!("too few keys");
     };
@@ -200,7 +200,7 @@ fn another_key_joins_the_comment_that_a_job_has() {
     let draft = answers.apply(&table, &INSTALL, &FakeHost).expect(text);
     for part in [
         "# dblock: --key second --ttl 1m\n",
-        " --key first --tries 1 -- other\n",
+        " --key first -- other\n",
     ] {
         assert!(draft.text.contains(part), "{}", draft.text);
     }

@@ -74,6 +74,10 @@ impl CronHost for FakeHost {
         None
     }
 
+    fn effective_ttl(&self, _: &Launch<'_>, _: &[String]) -> Option<std::time::Duration> {
+        None
+    }
+
     fn has_any_default(&self, _: &Launch<'_>, _: &str, _: &[&str]) -> bool {
         false
     }
@@ -103,7 +107,6 @@ pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     has_password: |url| url.contains(":pw@"),
     mode: Mode::Filter,
     is_scheduler_known: true,
-    long_ttl_lines: &[],
     keep_output_lines: &[],
 };
 

@@ -197,7 +197,7 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
 fn skip_comment_removes_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode: Mode) -> bool {
     match mode {
         Mode::Filter => locked.is_unwrapped_by_skip(job),
-        Mode::Install { .. } => locked.is_unwrapped_by_skip_in_install(job),
+        Mode::Install => locked.is_unwrapped_by_skip_in_install(job),
     }
 }
 

@@ -1,7 +1,5 @@
 //! Writes the `dblock run … --` that goes before a job's command.
 
-use std::time::Duration;
-
 use super::keys::{JobKey, Keys};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{CronHost, StoreSetting, shell_requirement, withheld_password};
@@ -29,21 +27,16 @@ pub(crate) struct ConvertOptions<'a> {
     pub mode: Mode,
     /// Whether the user has said which cron runs the crontab. An image that has BusyBox may use another.
     pub is_scheduler_known: bool,
-    /// The lines whose jobs get [`LONG_TTL`].
-    pub long_ttl_lines: &'a [usize],
     /// The lines whose jobs get `--keep-output`.
     pub keep_output_lines: &'a [usize],
 }
-
-/// A job survives an outage of a third of its TTL, and a database restarts within a minute or so.
-pub(crate) const LONG_TTL: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// Nobody has been asked about the lines.
     Filter,
-    /// The user has decided about each line, and whether the next host reruns a job that fails.
-    Install { reruns: bool },
+    /// The user has decided about each line.
+    Install,
 }
 
 /// A job that is about to be put under the lock.
@@ -153,12 +146,6 @@ impl<'a> Wrapper<'a> {
         let store = self.store_options();
         let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
 
-        if self.options.mode == (Mode::Install { reruns: false }) {
-            start += " --tries 1";
-        }
-        if self.options.long_ttl_lines.contains(&job.line) {
-            start += &format!(" --ttl {}m", LONG_TTL.as_secs() / 60);
-        }
         if self.options.keep_output_lines.contains(&job.line) {
             start += " --keep-output";
         }

@@ -80,8 +80,7 @@ fn with_note(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
 
 /// A run still holds its lease, but has stopped renewing it.
 fn diagnose_silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
-    let row = facts
-        .oldest_row(|row| row.state == State::Held && row.kind == Kind::Run && !row.is_running())?;
+    let row = facts.oldest_row(Holder::is_silent)?;
 
     let who = user_at_host(&row.claimant);
     let headline = format!(

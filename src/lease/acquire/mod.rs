@@ -350,6 +350,14 @@ impl Acquisition {
         }
         // A takeover that has failed, perhaps behind a fence, has to be repeated.
         self.retries.forget_takeover();
+
+        if self.aborted.is_none()
+            && let Some(ttl) = self.wanted.shorter_ttl_after(&error)
+        {
+            self.wanted.ttl = ttl;
+            self.store_contact.note_response();
+            return self.acquire(None, now);
+        }
         self.on_store_error(error, now)
     }
 
@@ -375,6 +383,7 @@ impl Acquisition {
 
         Step::Granted(Granted {
             grant,
+            ttl: self.wanted.ttl,
             sent,
             former: self.stray_rows.take_own(),
             waiter: self.queue.leave(),

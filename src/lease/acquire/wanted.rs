@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lock::{Claimant, Demand, Grant, Holder, Key, Kind, Owner, Terms, TimeLimit, Ttl};
 use crate::records::{Condition, Mark};
 use crate::schedule::{ScheduledStart, SkipReason};
-use crate::store::StoreError;
+use crate::store::{StoreError, phrases};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
@@ -25,6 +25,8 @@ pub(crate) enum WaitLimit {
 pub(crate) struct AcquireParams {
     pub key: Key,
     pub ttl: Ttl,
+    /// Whether to accept a shorter TTL if the server refuses this one.
+    pub may_shorten_ttl: bool,
     pub terms: Terms,
     /// The invocation that wants the lease, if the job is a scheduled one.
     pub scheduled_start: Option<ScheduledStart>,
@@ -58,6 +60,12 @@ impl AcquireParams {
         }
     }
 
+    /// Returns the TTL to ask for next, if the server has refused this one as too long.
+    pub(super) fn shorter_ttl_after(&self, error: &StoreError) -> Option<Ttl> {
+        let limit = Ttl::new(phrases::ttl_limit_in(error)?).ok()?;
+        (self.may_shorten_ttl && limit < self.ttl).then_some(limit)
+    }
+
     pub(super) fn demand(&self) -> Demand {
         match self.slot {
             _ if self.terms.is_shared() => Demand::Shared,
@@ -87,6 +95,8 @@ impl AcquireParams {
 pub(crate) struct Granted {
     /// The grant.
     pub grant: Grant,
+    /// The length of the lease.
+    pub ttl: Ttl,
     /// When the request was sent: the lease counts from here.
     pub sent: Tick,
     /// Earlier attempts of unknown outcome, which a server may yet carry out.

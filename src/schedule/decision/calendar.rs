@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::iter::successors;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -121,6 +122,24 @@ impl Calendar {
         (shortest, longest)
     }
 
+    /// Returns the shortest time between two due times, or `floor` if that is longer. Each start
+    /// asks for this, so the search ends as soon as it has reached `floor`.
+    pub(crate) fn min_period_down_to(&self, floor: Duration) -> Duration {
+        let calendar = self.in_zone(TimeZone::UTC);
+
+        let mut shortest = Duration::MAX;
+        let mut previous = None;
+        for time in calendar.sample() {
+            if let Some(previous) = previous.replace(time) {
+                shortest = shortest.min(time.since(previous));
+            }
+            if shortest <= floor {
+                return floor;
+            }
+        }
+        shortest
+    }
+
     /// Returns whether each due time of `other` is also one of this calendar, ignoring zones.
     pub(crate) fn includes(&self, other: &Self) -> bool {
         other.is_never_later_than(self, Duration::ZERO)
@@ -151,18 +170,19 @@ impl Calendar {
 
     /// Returns 25 due times in a row, or more if they lie within eight days.
     fn sample_due_times(&self) -> Vec<HostTime> {
+        self.sample().collect()
+    }
+
+    /// Like [`Self::sample_due_times`], but finds each time only when it is needed.
+    fn sample(&self) -> impl Iterator<Item = HostTime> {
         let end = SAMPLE_START + Duration::from_secs(8 * 86_400);
 
-        let mut times = Vec::new();
-        let mut time = SAMPLE_START;
-        while times.len() < 1500 {
-            time = self.next_after(time);
-            if times.len() >= 25 && time >= end {
-                break;
-            }
-            times.push(time);
-        }
-        times
+        successors(Some(SAMPLE_START), |time| Some(self.next_after(*time)))
+            .skip(1)
+            .take(1500)
+            .enumerate()
+            .take_while(move |(count, time)| *count < 25 || *time < end)
+            .map(|(_, time)| time)
     }
 
     /// Returns the due time that `find` finds from `moment` in each line.

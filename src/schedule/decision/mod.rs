@@ -21,6 +21,7 @@
 //! | `start.rs` | what else an invocation consists of: its trigger, its options, its identity, and what it learns |
 //! | `zone.rs`, `clock.rs` | how earlier invocations choose its time zone, and correct a wrong clock |
 //! | `preference.rs` | how long it lets a preferred host go first |
+//! | `ttl.rs` | how long its lease is by default |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
 
 pub(super) mod calendar;
@@ -36,4 +37,5 @@ pub(super) mod progress;
 mod repeats;
 pub(super) mod skip_reason;
 pub(super) mod start;
+mod ttl;
 mod zone;

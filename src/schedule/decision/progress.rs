@@ -52,6 +52,16 @@ impl ScheduledJob {
         }
     }
 
+    /// Returns whether a run that has missed a renewal would otherwise keep the job from being overdue.
+    pub(crate) fn was_timely_until_silent(&self, run: &Holder) -> bool {
+        let mut renewed = run.clone();
+        renewed.remaining = run.ttl;
+
+        let mut job = self.clone();
+        job.note_holders(&[renewed]);
+        self.is_lease_of_job(run, None) && !job.is_overdue()
+    }
+
     /// Notes the run that holds the key, which may keep the job from being overdue.
     pub(in crate::schedule) fn note_holders(&mut self, holders: &[Holder]) {
         let run = renewing_run(holders);

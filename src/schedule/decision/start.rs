@@ -29,7 +29,8 @@ impl Trigger {
 /// The options that limit when and how often a job runs for one due time.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct RunPolicy {
-    /// How many runs may fail. The first run that is interrupted is not counted.
+    /// How many runs may fail. The first run that is interrupted is not counted. `dblock run` leaves
+    /// it unset only under `--at-most-once`.
     pub tries: Option<u16>,
     pub at_most_once: bool,
     /// The value of `--wait`: how long after its due time the job may still begin.

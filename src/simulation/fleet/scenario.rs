@@ -1,5 +1,6 @@
 //! A fleet and what happens to it, as plain data. Times and lengths are in milliseconds.
 
+use super::scheduler::MINUTE;
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
@@ -264,6 +265,16 @@ impl Job {
         } else {
             self.tries.or(Some(1))
         }
+    }
+
+    /// docs/reference/run.md#the-default-ttl has this rule.
+    pub(super) fn effective_ttl(&self) -> i64 {
+        let halves = [self.wait, self.grace]
+            .into_iter()
+            .flatten()
+            .map(|it| it / 2);
+        let default = halves.fold(self.period / 12, i64::min);
+        self.ttl.unwrap_or(default.clamp(MINUTE / 2, 5 * MINUTE))
     }
 
     /// Returns its command in the crontab.

@@ -1,5 +1,7 @@
 //! The settings of ZooKeeper.
 
+use std::time::Duration;
+
 use super::server::ZooKeeperBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
@@ -11,6 +13,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
     // No TTL limit is set here, because only the server knows its `maxSessionTimeout`.
     capabilities: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
+        stock_max_ttl: Some(Duration::from_secs(40)),
         ..Capabilities::everything(&["ZooKeeper"])
     },
     read_url,

@@ -98,9 +98,10 @@ pub(super) fn login_failure(server: &Server, error: &io::Error, was_sent: bool) 
 
 /// Returns the error for sessions that are shorter than a lease.
 pub(super) fn session_too_short_error(server: &Server, longest: Duration) -> StoreError {
+    let advice = crate::store::phrases::advice_to_shorten_ttl(longest);
     let longest = humantime::format_duration(longest);
     Denied(format!(
         "{server} limits the session timeout to {longest}, and a lease cannot be longer than \
-         that: use a --ttl of at most {longest}, or raise maxSessionTimeout"
+         that: {advice}, or raise maxSessionTimeout"
     ))
 }

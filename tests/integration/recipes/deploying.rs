@@ -197,7 +197,7 @@ fn slow_ansible() {
         assert_eq!(site.expected_keys(), ["export", "report"]);
         site.run(
             "root",
-            "grep 'key export .* --ttl 30s ' /etc/cron.d/app && cron",
+            "grep 'key export --keep-output ' /etc/cron.d/app && cron",
         );
     }
 
@@ -233,8 +233,7 @@ fn slow_puppet() {
     site.write("/srv/data/common.yaml", &site.variables());
     let manifest = site.recipe("Puppet").remove(0);
 
-    deploy(&manifest.replace("'5m'", "'20s'"));
-    site.run("root", "grep -e '--ttl 20s ' /etc/cron.d/dblock-report");
+    deploy(&manifest);
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");
@@ -257,8 +256,7 @@ fn slow_whenever() {
     };
     site.configure();
 
-    deploy(&schedule.replace("'5m'", "'20s'"));
-    site.run("deploy", "crontab -l | grep -e '--ttl 20s '");
+    deploy(schedule);
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");

@@ -333,7 +333,7 @@ fn a_line_by_ansible() {
     name: report
     minute: "0"
     hour: "2"
-    job: dblock run --every '0 2 * * *' --key report --tries 1 --ttl 5m --keep-output -- bash -o pipefail -c '/opt/report.sh | gzip >report.gz'
+    job: dblock run --every '0 2 * * *' --key report --keep-output -- bash -o pipefail -c '/opt/report.sh | gzip >report.gz'
 - ansible.builtin.shell: crontab -l | dblock crontab --check
   changed_when: false"#;
     let value = |name: &str| {
@@ -633,7 +633,10 @@ fn a_script_with_a_lock_around_several_steps() {
 #[test]
 fn a_kubernetes_cron_job() {
     let host = Host::new(&["report.sh"]);
-    let mut lines = recipe("A Kubernetes CronJob")[0].lines();
+    let manifest = recipe("A Kubernetes CronJob")[0];
+    // The job has one try, so a Pod that replaces a failed one could only exit with 75.
+    assert!(manifest.contains("      backoffLimit: 0\n"));
+    let mut lines = manifest.lines();
     let command = lines.find_map(|line| line.trim().strip_prefix("command: "));
     let command: Vec<String> =
         serde_json::from_str(command.expect("a command")).expect("an array of texts");

@@ -25,6 +25,7 @@ fn wanted(wait_limit: WaitLimit) -> AcquireParams {
         claimant: Claimant::default(),
         wait_limit,
         time_limit: None,
+        may_shorten_ttl: false,
         outwaits_settling: wait_limit == WaitLimit::None,
         outwaits_outage: false,
         connect_timeout: 5 * SECOND,

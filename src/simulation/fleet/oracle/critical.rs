@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::truth::{TTL, Truth, is_known_success};
+use super::truth::{Truth, is_known_success};
 use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{Notification, Run, Severity, SimulatedRunState, Starter};
@@ -77,7 +77,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     let since = |due: &DueTime| due.at - if truth.job.is_interval { period } else { 0 };
     let overdue_at = |due: &DueTime| {
         let runs = truth.runs.iter().filter(|run| run.life.start < due.next);
-        runs.map(|run| run.life.end + TTL)
+        runs.map(|run| run.life.end + truth.job.effective_ttl())
             .fold(due.at + due.grace + MINUTE, i64::max)
     };
     let is_excused = |due: &DueTime| {
@@ -117,7 +117,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
         // A host that has died looks alive until its lease has expired.
         None if truth
             .last_run_ended_by(now)
-            .is_some_and(|run| now - run.life.end <= TTL) =>
+            .is_some_and(|run| now - run.life.end <= truth.job.effective_ttl()) =>
         {
             None
         }

@@ -1,6 +1,6 @@
 //! Rule 1: each due time has a success, was resolved, or is reported.
 
-use super::truth::{TTL, Truth, is_known_success};
+use super::truth::{Truth, is_known_success};
 use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{NEVER, Severity, SimulatedRunState, Starter};
@@ -95,7 +95,9 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violat
     let ended = truth
         .successes()
         .find(|run| is_known_success(run) && run.life.end > due.at);
-    let seen_at = ended.map_or(NEVER, |run| truth.next_round(run.life.end + TTL));
+    let seen_at = ended.map_or(NEVER, |run| {
+        truth.next_round(run.life.end + truth.job.effective_ttl())
+    });
     let summed_up_at = if truth.had_trouble_shortly_before(seen_at) {
         truth.next_round(seen_at + DAY)
     } else {
@@ -176,7 +178,7 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     let mut witnesses =
         starts.filter(|start| !start.has_run && last_end.is_none_or(|end| start.life.end >= end));
     let is_witness = |status: Option<u8>, at: i64| match status {
-        Some(0) => last_end.is_none_or(|end| at > end + TTL),
+        Some(0) => last_end.is_none_or(|end| at > end + truth.job.effective_ttl()),
         status => status.is_some(),
     };
     if !has_failed && !has_mail && witnesses.any(|start| is_witness(start.status, start.life.end)) {

@@ -1,6 +1,6 @@
 //! What has to happen. The other files judge what dblock did, and would be content with any report.
 
-use super::truth::{TTL, Truth, is_known_success};
+use super::truth::{Truth, is_known_success};
 use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{
@@ -38,7 +38,8 @@ fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> boo
     let span = run.life.start..standby.life.end;
     let is_followed = |it: &&Run| it.start != run.start && span.contains(&it.life.start);
     // The lease has to expire, and a host outside the queue looks every half minute.
-    let has_time = ended + TTL + MINUTE < run.due + job.wait.unwrap_or(job.period / 2);
+    let has_time =
+        ended + truth.job.effective_ttl() + MINUTE < run.due + job.wait.unwrap_or(job.period / 2);
     let is_held_back = truth.log.is_cut_off(standby.host, &span)
         || truth.blocks.iter().any(|it| overlap(&it.life, &span))
         || truth.is_dealt_with_in(run.due - job.period / 2..span.end);

@@ -1,7 +1,7 @@
 //! Rule 5: what a command or a message states or predicts is true. Its advice repeats no finished run
 //! and hides no fault.
 
-use super::truth::{TTL, Truth, is_known_success};
+use super::truth::{Truth, is_known_success};
 use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{
@@ -70,8 +70,8 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
             && (truth.covers(run, due)
                 || (run.end == SimulatedRunState::Succeeded && run.due > due.at));
         // A host that has died looks alive until its lease has expired.
-        let is_running =
-            (run.life.start..run.life.end + TTL).contains(&now) && run.by != Starter::OtherCommand;
+        let is_running = (run.life.start..run.life.end + truth.job.effective_ttl()).contains(&now)
+            && run.by != Starter::OtherCommand;
         // docs/reference/retire.md#effect: after `retire`, a run that began less than half a period before a
         // due time may count for it. The store has forgotten which due time a late run was for.
         let may_have_been_early = truth.removed_at() < now

@@ -8,10 +8,7 @@ use crate::simulation::fleet::log::{
     Start, Starter, overlap,
 };
 use crate::simulation::fleet::scenario::{Event, Job, Scenario, Version};
-use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};
-
-/// The default of `--ttl`.
-pub(super) const TTL: i64 = 30 * SECOND;
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
 /// docs/reference/run.md#interrupted-runs: a success counts as an interruption if the store is down from the
 /// end of the job until its lease expires.

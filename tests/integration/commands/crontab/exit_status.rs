@@ -54,11 +54,10 @@ fn the_suggested_entry_fails_if_the_job_fails_and_only_then() {
             let read = |name| fs::read_to_string(directory.join(name)).unwrap_or_default();
             start().code(status);
             assert_eq!(read("pings"), pings, "{entry}");
-            // The next host runs only a job that has failed.
-            start().code(status);
-            let runs = if status == 0 { 1 } else { 2 };
-            assert_eq!(read("runs").lines().count(), runs, "{entry}");
-            assert_eq!(read("pings"), pings.repeat(runs), "{entry}");
+            // The next host learns whether the job has failed.
+            start().code(if status == 0 { 0 } else { 75 });
+            assert_eq!(read("runs"), "run\n", "{entry}");
+            assert_eq!(read("pings"), pings, "{entry}");
         }
     }
 }
@@ -108,7 +107,7 @@ fn install_shows_the_entry_to_write_instead_and_converts_as_before() {
 fn install_adds_no_alert_below_an_empty_mailto() {
     let host = Host::new(&format!("MAILTO=\"\"\n{NIGHTLY}/opt/report.sh\n"));
     let mut terminal = host.type_in("dblock crontab --install");
-    for question in ["[ONE/every] ", "[NO/yes] ", OUTPUT, PREFER] {
+    for question in ["[ONE/every] ", OUTPUT, PREFER] {
         terminal.expect(question);
         terminal.line("");
     }

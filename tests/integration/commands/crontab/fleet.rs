@@ -21,8 +21,6 @@ const CRONTAB: &str = "\
 ";
 
 const ONE: &str = "[ONE/every] ";
-const RERUN: &str = "[NO/yes] ";
-const TTL: &str = "less often? [YES/no] ";
 
 fn on_server(crontab: &str, settings: &str) -> Host {
     let host = Host::with(TestStore::on_server(), crontab);
@@ -48,8 +46,6 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
     let first = [
         (ONE, "3"),
         ("[EVERY/one] ", ""),
-        (RERUN, ""),
-        (TTL, ""),
         (OUTPUT, ""),
         (PREFER, ""),
         (ALERT, ""),
@@ -60,13 +56,14 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
     let lines = Vec::from_iter(converted.lines());
     assert_eq!(lines[0], "DBLOCK_PREFER=web-1");
     assert!(
-        lines[1].contains("--tries 1 --ttl 5m --keep-output -- /opt/dump.sh"),
+        lines[1].contains(" --keep-output -- /opt/dump.sh"),
         "{converted}"
     );
     assert!(
-        lines[2].contains("--tries 1 --keep-output -- /opt/sync.sh"),
+        lines[2].contains(" --keep-output -- /opt/sync.sh"),
         "{converted}"
     );
+    assert!(!converted.contains("--t"), "{converted}");
     assert_eq!(lines[3], format!("*/5 * * * * {PROGRAM} alert"));
     assert_eq!(converted.matches("# dblock: skip").count(), 2);
 
@@ -93,7 +90,7 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
         (ALERT, ""),
         (INSTALL, "no"),
     ];
-    assert_eq!(answer(declining, &[&first[..5], &last].concat()), 64);
+    assert_eq!(answer(declining, &[&first[..3], &last].concat()), 64);
 }
 
 #[test]
@@ -106,8 +103,6 @@ fn yes_takes_the_answers_on_where_each_job_runs_and_no_others() {
     let unusual = [
         (ONE, "3"),
         ("[EVERY/one] ", "one"),
-        (RERUN, "yes"),
-        (TTL, ""),
         (OUTPUT, ""),
         (PREFER, ""),
         (ALERT, ""),
@@ -127,7 +122,7 @@ fn yes_takes_the_answers_on_where_each_job_runs_and_no_others() {
 
         let converted = host.read("installed");
         assert!(converted.contains("skip\n0 3 * * * restic"), "{converted}");
-        assert!(converted.contains("--tries 1 -- logrotate"), "{converted}");
+        assert!(converted.contains(" -- logrotate"), "{converted}");
         for option in ["PREFER", "--ttl", "--keep-output", "alert"] {
             assert!(!converted.contains(option), "{converted}");
         }
@@ -142,7 +137,6 @@ fn yes_takes_the_answers_even_if_one_of_the_hosts_would_lock_no_job() {
 
     let to_one = [
         ("[EVERY/one] ", "one"),
-        (RERUN, ""),
         (OUTPUT, ""),
         (PREFER, "no"),
         (ALERT, "no"),
@@ -175,7 +169,6 @@ fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them(
     let all = |last| {
         [
             (ONE, ""),
-            (RERUN, ""),
             (OUTPUT, ""),
             (PREFER, ""),
             (ALERT, ""),
@@ -208,13 +201,10 @@ fn the_dialogue_proposes_nothing_that_the_settings_or_the_crontab_have() {
 
     let host = on_server(
         "0 2 * * * /opt/dump.sh\n*/5 * * * * dblock alert\n",
-        "[run]\nttl = '1m'\nprefer = 'web-2'\nkeep-output = false",
+        "[run]\nprefer = 'web-2'\nkeep-output = false",
     );
     assert_eq!(
-        answer(
-            install_on(&host, "web-1"),
-            &[(ONE, ""), (RERUN, ""), (INSTALL, "")]
-        ),
+        answer(install_on(&host, "web-1"), &[(ONE, ""), (INSTALL, "")]),
         0
     );
     assert_eq!(host.read("installed").lines().count(), 2);
@@ -234,13 +224,7 @@ fn output_is_offered_only_if_the_store_can_keep_it() {
         host
     });
     for host in [without_history, without_column, without_table] {
-        let answers = [
-            (ONE, ""),
-            (RERUN, ""),
-            (PREFER, ""),
-            (ALERT, ""),
-            (INSTALL, ""),
-        ];
+        let answers = [(ONE, ""), (PREFER, ""), (ALERT, ""), (INSTALL, "")];
         assert_eq!(
             answer(host.type_in("dblock crontab --install"), &answers),
             0
@@ -373,7 +357,7 @@ fn jobs_that_share_a_flock_get_a_suggested_replacement() {
     );
     let advice = [
         "line 1: this job and the job on line 2",
-        "dblock run --key /run/data.lock --wait --",
+        "dblock run --key /run/data.lock --ttl 5m --wait --",
     ];
     host.shell("crontab -l | dblock crontab")
         .run()

@@ -23,9 +23,8 @@ pub(super) const ALERT: &str = "Add that line? [YES/no] ";
 pub(super) const INSTALL: &str = "Install the new crontab? [YES/no] ";
 
 /// The answers of a user who takes each proposal for [`REPORT`], and then declines to install it.
-const REFUSAL: [(&str, &str); 6] = [
+const REFUSAL: [(&str, &str); 5] = [
     ("[ONE/every] ", ""),
-    ("[NO/yes] ", ""),
     (OUTPUT, ""),
     (PREFER, ""),
     (ALERT, ""),
@@ -206,7 +205,7 @@ fn crontab_is_saved_replaced_and_declared_and_can_be_unwrapped() {
         "declared: 1",
     ]);
     let after = format!(
-        "0 2 * * * {PROGRAM} run --every '0 2 * * *' --key report-5a19 --tries 1 -- \
+        "0 2 * * * {PROGRAM} run --every '0 2 * * *' --key report-5a19 -- \
          /opt/report.sh\n# dblock: skip\n{LOGS}"
     );
     assert_eq!(host.read("installed"), after);
@@ -252,7 +251,6 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
         ("[ONE/every] ", "n"),
         ("Type 'one', 'every', or line numbers", "1"),
         ("[EVERY/one] ", "ONE"),
-        ("[NO/yes] ", "y"),
         (OUTPUT, "no"),
         (PREFER, "no"),
         (ALERT, "no"),
@@ -283,10 +281,8 @@ fn with_each_proposal_taken_status_shows_why_a_job_has_failed() {
         0o755,
     );
     let mut terminal = host.type_in("dblock crontab --install");
-    for question in ["[ONE/every] ", "[NO/yes] "] {
-        terminal.expect(question);
-        terminal.line("");
-    }
+    terminal.expect("[ONE/every] ");
+    terminal.line("");
     terminal.expect("secret");
     let rest = [(OUTPUT, ""), (PREFER, "no"), (ALERT, "no"), (INSTALL, "")];
     assert_eq!(answer(terminal, &rest), 0);
@@ -350,13 +346,7 @@ fn edit_during_the_questions_is_not_overwritten() {
     assert_eq!(
         answer(
             terminal,
-            &[
-                ("[NO/yes] ", ""),
-                (OUTPUT, ""),
-                (PREFER, ""),
-                (ALERT, ""),
-                (INSTALL, "")
-            ]
+            &[(OUTPUT, ""), (PREFER, ""), (ALERT, ""), (INSTALL, "")]
         ),
         78
     );

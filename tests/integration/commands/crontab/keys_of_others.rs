@@ -59,7 +59,6 @@ fn twin_on_another_host_is_named_and_never_retired() {
         ("[ONE/every] ", ""),
         ("[same/another] ", ""),
         ("Type same or another: ", "same"),
-        ("[NO/yes] ", ""),
         (PREFER, "no"),
         (ALERT, "no"),
         (INSTALL, ""),

@@ -1,5 +1,6 @@
 //! `dblock crontab`: a converted line does on three hosts what the original does on one.
 
+mod defaults;
 mod exit_status;
 mod fleet;
 mod install;

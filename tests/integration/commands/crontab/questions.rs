@@ -12,7 +12,6 @@ fn install_asks_once_about_plain_jobs_and_keeps_no_output_that_is_redirected() {
     let answers = [
         ("line 4: ", "2"),
         ("such as 3 4: ", "4"),
-        ("[NO/yes] ", ""),
         (OUTPUT, ""),
         (PREFER, "no"),
         ("Add that line? ", "no"),
@@ -25,10 +24,7 @@ fn install_asks_once_about_plain_jobs_and_keeps_no_output_that_is_redirected() {
     let installed = host.read("installed");
     let skipped = format!("--keep-output -- /opt/a\n# dblock: skip\n{NIGHTLY}/opt/b\n");
     assert!(installed.contains(&skipped), "{installed}");
-    assert!(
-        installed.contains("--tries 1 -- /bin/sh -c '/opt/c"),
-        "{installed}"
-    );
+    assert!(installed.contains(" -- /bin/sh -c '/opt/c"), "{installed}");
 }
 
 #[test]
