@@ -16,12 +16,14 @@ use crate::url::{UrlParts, longest_login, split_scheme};
 /// Describes this process for people who read the lock table. `command` is the job's,
 /// or empty without a job. In CI, the note defaults to the build's URL.
 pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
+    let command = masked_command_line(command);
+
     #[cfg(test)]
     crate::system::simulated::answer!(|host| Claimant {
         host: host.name.clone(),
         pid: 4242,
         user: "deploy".to_owned(),
-        command: masked_command_line(command),
+        command: command.clone(),
         note: note.clone(),
     }
     .fitted());
@@ -37,7 +39,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         host: host.to_string_lossy().into_owned(),
         pid: std::process::id(),
         user,
-        command: masked_command_line(command),
+        command,
         note: note.or_else(|| ci_build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
