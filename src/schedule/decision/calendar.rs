@@ -123,21 +123,28 @@ impl Calendar {
     }
 
     /// Returns the shortest time between two due times, or `floor` if that is longer. Each start
-    /// asks for this, so the search ends as soon as it has reached `floor`.
+    /// asks for this, so the search ends as soon as the answer is certain.
     pub(crate) fn min_period_down_to(&self, floor: Duration) -> Duration {
         let calendar = self.in_zone(TimeZone::UTC);
 
-        let mut shortest = Duration::MAX;
-        let mut previous = None;
-        for time in calendar.sample() {
-            if let Some(previous) = previous.replace(time) {
-                shortest = shortest.min(time.since(previous));
-            }
-            if shortest <= floor {
-                return floor;
+        let mut times = calendar.sample();
+        let Some(first) = times.next() else {
+            return floor;
+        };
+
+        let (mut previous, mut shortest) = (first, Duration::MAX);
+        for time in times {
+            shortest = shortest.min(time.since(previous));
+            previous = time;
+
+            // A single line has the same times on each of its days.
+            let has_seen_all =
+                self.lines.len() == 1 && time.since(first) == Duration::from_secs(86_400);
+            if has_seen_all || shortest <= floor {
+                break;
             }
         }
-        shortest
+        shortest.max(floor)
     }
 
     /// Returns whether each due time of `other` is also one of this calendar, ignoring zones.

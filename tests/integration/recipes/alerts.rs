@@ -91,7 +91,8 @@ fn answer(mut stream: &TcpStream, status: &str, text: &str) -> (String, Value) {
 
 impl Host {
     fn job(&self, key: &str, script: &str) {
-        let line = format!("dblock run --every 1d --key {key} --keep-output -- sh -c \"$JOB\"");
+        let line =
+            format!("dblock run --every 1d --tries 9 --key {key} --keep-output -- sh -c \"$JOB\"");
         self.call(&line).env("JOB", script).run();
     }
 

@@ -753,6 +753,8 @@ fn a_job_on_another_host() {
 #[test]
 fn a_job_that_needs_another_to_have_succeeded() {
     let lines = recipe("A job that needs another")[0].replace("/opt/", "");
+    // The test starts each job several times for one due time.
+    let lines = lines.replace(" --key ", " --tries 3 --key ");
     let commands = Vec::from_iter(lines.lines().map(cron_command));
     let [dump, copy] = &commands[..] else {
         panic!("two lines are expected");
