@@ -28,6 +28,8 @@ pub enum Status {
     Unknown,
     /// Bad usage, found before any connection.
     Usage,
+    /// A crontab has a line that may belong on every host, and no comment decides.
+    Undecided,
     /// The database cannot be reached or used now.
     Unavailable,
     /// An internal error.
@@ -77,6 +79,12 @@ pub const TABLE: &[Row] = &[
         64,
         "usage error: an option, key, duration or URL on the command line is invalid. dblock \
          detects this before it connects to the store",
+    ),
+    row(
+        Status::Undecided,
+        65,
+        "'dblock crontab' as a filter: a job may have to run on every host, and no '# dblock:' \
+         comment says whether it does",
     ),
     row(
         Status::Unavailable,
@@ -205,6 +213,7 @@ mod tests {
             Status::Critical,
             Status::Unknown,
             Status::Usage,
+            Status::Undecided,
             Status::Unavailable,
             Status::Internal,
             Status::Busy,

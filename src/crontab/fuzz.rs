@@ -13,6 +13,7 @@ fn crontabs() {
         "SHELL=/bin/bash\n# nightly\n0 2 * * 1-5\tdump | gzip >\"a $(date +\\%F)\" # why\n",
         "@daily /opt/job.sh%input\n# dblock: --tries 2\n5~9 * * * * sleep $((RANDOM\\%9)); x\n",
         "0 9 1-7 * * root [ $(date +\\%u) = 7 ] && y\n* * * * * root dblock run -k k --every 1h z\n",
+        "0 23 28-31 * * if [ $(date -d tomorrow +\\%d) = 01 ]; then a; b; fi\n",
         "#Ansible: a\n* * * * * cd /srv; php artisan schedule:run\n@daily x | grep -v y\n",
         "0 1 * * * (cd / && ./a &>l) | b || c $?; if d; then e; fi &\n@daily ./a && curl u\n",
         "@daily for d in a b; do ./a || e=$((e|1)); done; case $e in 0) ;; *) exit ${e:-1};; esac\n",

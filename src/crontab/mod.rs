@@ -40,6 +40,7 @@ pub(crate) use check::status::observed::{Observation, ObservedStep, StepShell};
 pub(crate) use host::{CronHost, StoreSetting};
 pub(crate) use judge::doubts::has_dated_release_path;
 pub(crate) use note::{Advice, LineNote};
+pub(crate) use read::date_test::has_date_test;
 pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL};
 pub(crate) use read::launch::Launch;
 pub(crate) use read::naming::without_checksum;

@@ -14,6 +14,9 @@ pub(crate) const RUNS_JUDGED: u32 = 20;
 /// Number of successes that are needed to know how long a job usually takes.
 const SUCCESSES_MIN: usize = 3;
 
+/// Number of runs that are searched for one that cron has started.
+const RUNS_SEARCHED_FOR_CRON: usize = 3;
+
 /// A successful run.
 #[derive(Clone, Debug)]
 pub(crate) struct Success {
@@ -100,6 +103,7 @@ impl Past {
             restart_of: None,
             options: Vec::new(),
             zone: None,
+            cron: None,
         },
         due: None,
         resolution: None,
@@ -150,11 +154,9 @@ impl Past {
         successes: &'a [Entry],
     ) -> impl Iterator<Item = &'a Entry> {
         let runs = counted_runs(entries, successes);
-        let last = runs
-            .clone()
-            .find(|entry| entry.resolution_reason().is_none());
-        let earlier_failures = runs.take_while(|entry| entry.is_failure()).skip(1);
-        last.into_iter().chain(earlier_failures)
+        let failures = runs.clone().take_while(|entry| entry.is_failure()).count();
+        runs.filter(|entry| entry.resolution_reason().is_none())
+            .take(failures + RUNS_SEARCHED_FOR_CRON)
     }
 
     /// Like [`Self::from_history`], but also uses the recorded context of each run, such as its working directory.
@@ -173,6 +175,15 @@ impl Past {
             .next()
             .filter(|entry| entry.resolution_reason().is_some());
 
+        let mut details = context
+            .map(|context| context.details.clone())
+            .unwrap_or_default();
+        // A rerun by hand does not know the crontab's variables, but the next one needs them too.
+        details.cron = runs
+            .clone()
+            .filter(|run| last.is_some_and(|last| last.claimant.command == run.claimant.command))
+            .find_map(|run| contexts.get(&run.grant)?.details.cron.clone());
+
         let failed: Vec<_> = runs.take_while(|entry| entry.is_failure()).collect();
         let interruptions = failed
             .iter()
@@ -181,10 +192,8 @@ impl Past {
 
         Self {
             last: last.cloned().map(Box::new),
-            directory: context.and_then(|context| context.directory.clone()),
-            details: context
-                .map(|context| context.details.clone())
-                .unwrap_or_default(),
+            directory: context.and_then(working_directory),
+            details,
             due: context.and_then(due_time),
             resolution: resolution.cloned().map(Box::new),
             success: successes.last().and_then(Success::from_entry),
@@ -257,6 +266,11 @@ fn host_without_grace_support(entries: &[Entry]) -> Option<String> {
         }
     }
     None
+}
+
+fn working_directory(context: &RunContext) -> Option<String> {
+    let in_details = || context.details.cron.as_ref()?.directory.clone();
+    context.directory.clone().or_else(in_details)
 }
 
 fn due_time(context: &RunContext) -> Option<HostTime> {

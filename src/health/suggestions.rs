@@ -4,6 +4,7 @@ use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::Facts;
 use super::kind::{DiagnosisKind, Symptom};
 use super::recorded_command;
+use crate::crontab::has_date_test;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
 use crate::output::RunLine;
@@ -57,23 +58,43 @@ pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
     Remedy { command, effect }
 }
 
-/// The warning shown with each suggested rerun of a scheduled job. Without its crontab's variables,
-/// a job may do the wrong thing, still succeed, and so close its incident.
+/// The warning shown with a suggested rerun of a scheduled job whose variables are unknown. Without
+/// them, a job may do the wrong thing, still succeed, and so close its incident.
 const SET_VARIABLES: &str = "first export any variables that the job needs";
 
 /// The same for a command that the user copies from the crontab, often because it reads a variable.
 const SET_CRONTABS_VARIABLES: &str = "first export any variables that the crontab sets";
 
-/// Returns what to do before running a job with no recorded start. It ends with `set_variables`.
-fn advice_before_first_run(facts: Facts<'_>, set_variables: &str) -> String {
+/// Returns which variables to set for a suggested command, if any.
+fn advice_on_variables(facts: Facts<'_>) -> Option<String> {
+    match &facts.past.details.cron {
+        None => Some(SET_VARIABLES.to_owned()),
+        Some(cron) if cron.names.is_empty() => None,
+        Some(cron) => Some(format!(
+            "first export {} as in the crontab",
+            cron.names.join(", ")
+        )),
+    }
+}
+
+/// Returns what to do before running a job with no recorded start, if anything.
+fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
     // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
-    if facts.past.details.has_at_most_once() {
-        format!(
-            "the job uses --at-most-once, so make sure that no host has already started this run; \
-             {set_variables}"
-        )
+    if !facts.past.details.has_at_most_once() {
+        return None;
+    }
+    let advice =
+        "the job uses --at-most-once, so make sure that no host has already started this run";
+    Some(advice.to_owned())
+}
+
+/// Returns the advice to copy the job's command from the crontab, followed by `how`.
+fn run_crontab_line(facts: Facts<'_>, how: &str) -> String {
+    let last = facts.past.last.as_ref();
+    if last.is_some_and(|run| has_date_test(&run.claimant.command)) {
+        format!("run its crontab line {how}, leaving out the date test")
     } else {
-        set_variables.to_owned()
+        format!("run its crontab line {how}")
     }
 }
 
@@ -81,12 +102,10 @@ fn advice_before_first_run(facts: Facts<'_>, set_variables: &str) -> String {
 pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
     let who = facts.last_runner()?;
     let command = rerun_command(facts, who, false)?;
-    let effect = format!(
-        "as {}; {}",
-        who.user,
-        advice_before_first_run(facts, SET_VARIABLES)
-    );
-    Some(FollowUp::only_on_card("run it", command).with_effect(&effect))
+    let mut remarks = vec![format!("as {}", who.user)];
+    remarks.extend(advice_before_first_run(facts));
+    remarks.extend(advice_on_variables(facts));
+    Some(FollowUp::only_on_card("run it", command).with_effect(&remarks.join("; ")))
 }
 
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe
@@ -190,18 +209,20 @@ impl<'a> Rerun<'a> {
         let command = self.who.and_then(|who| rerun_command(facts, who, false));
         let mut remarks = vec![self.circumstances.join(", ")];
         if facts.schedule.is_some() {
-            let set_variables = match command {
-                Some(_) => SET_VARIABLES,
-                None => SET_CRONTABS_VARIABLES,
-            };
-            remarks.push(advice_before_first_run(facts, set_variables));
+            remarks.extend(advice_before_first_run(facts));
+            remarks.extend(match command {
+                Some(_) => advice_on_variables(facts),
+                None => Some(SET_CRONTABS_VARIABLES.to_owned()),
+            });
+        } else if command.is_some() && facts.past.details.cron.is_some() {
+            remarks.extend(advice_on_variables(facts));
         }
         remarks.retain(|remark| !remark.is_empty());
         let effect = remarks.join("; ");
 
         let mut diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::with_command_step(kind, headline, &command),
-            (None, Some(_)) => Diagnosis::new(kind, headline, "run its crontab line by hand"),
+            (None, Some(_)) => Diagnosis::new(kind, headline, &run_crontab_line(facts, "by hand")),
             (None, None) => Diagnosis::new(kind, headline, "start the job again"),
         };
 
@@ -234,14 +255,15 @@ fn with_at_most_once_choices(
     diagnosis: Diagnosis,
     who: Option<&Claimant>,
 ) -> Diagnosis {
-    let step = match who.and_then(|who| rerun_command(facts, who, true)) {
-        Some(command) => NextStep::Command(command),
-        None => NextStep::Sentence("run its crontab line with --trigger manual".to_owned()),
+    let (step, set_variables) = match who.and_then(|who| rerun_command(facts, who, true)) {
+        Some(command) => (NextStep::Command(command), advice_on_variables(facts)),
+        None => (
+            NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
+            Some(SET_VARIABLES.to_owned()),
+        ),
     };
-    let effect = match who {
-        Some(who) => format!("as {}; {SET_VARIABLES}", who.user),
-        None => SET_VARIABLES.to_owned(),
-    };
+    let user = who.map(|who| format!("as {}", who.user));
+    let effect = Vec::from_iter(user.into_iter().chain(set_variables)).join("; ");
 
     let rerun =
         FollowUp::new("if safe", "if it is safe to run it again", step).with_effect(&effect);

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::store_options::store_options;
 use super::text::{sanitize, shell_word};
-use crate::crontab::has_dated_release_path;
+use crate::crontab::{has_date_test, has_dated_release_path};
 use crate::lock::Key;
-use crate::records::RunDetails;
+use crate::records::{CronEnvironment, RunDetails};
 use crate::schedule::Every;
 use crate::system::shell;
 
@@ -50,7 +50,14 @@ impl Suggester {
             return None;
         }
         // A fix comes with a new release, and this command would run the old one again.
-        if has_dated_release_path(job) || has_dated_release_path(line.directory) {
+        let cron = details.cron.clone().unwrap_or_default();
+        let search_path = cron.path.as_deref().unwrap_or_default().replace(':', "/ ");
+        let places = [job, line.directory, &search_path];
+        if places.into_iter().any(has_dated_release_path) {
+            return None;
+        }
+        // On another day, the job would do nothing and still count as a success.
+        if has_date_test(job) {
             return None;
         }
 
@@ -60,10 +67,14 @@ impl Suggester {
             .collect::<Vec<_>>()
             .join(" ");
         let directory = shell_word(line.directory);
-        let zone = match &details.zone {
-            Some(zone) => format!("TZ={} ", shell_word(zone)),
-            None => String::new(),
-        };
+        let check = check_of_variables(&cron)?;
+        let mut variables = String::new();
+        for (name, value) in [("PATH", &cron.path), ("TZ", &details.zone)] {
+            if let Some(value) = value {
+                variables += &format!("{name}={} ", shell_word(value));
+            }
+        }
+        let program = shell_word(cron.program.as_deref().unwrap_or("dblock"));
         let separator = if is_like_an_option(key) { '=' } else { ' ' };
         let key = shell_word(key.as_str());
 
@@ -74,9 +85,29 @@ impl Suggester {
         options += self.store_options;
 
         Some(format!(
-            "cd {directory} && {zone}dblock run --key{separator}{key}{options} -- {job}"
+            "cd {directory} && {check}{variables}{program} run --key{separator}{key}{options} -- {job}"
         ))
     }
+}
+
+/// Returns the step that stops a rerun, with a message, while a variable of its crontab is not
+/// exported. It starts sh, because fish has no `${NAME?}`. Returns `None` if no such step is practical.
+fn check_of_variables(cron: &CronEnvironment) -> Option<String> {
+    let names = &cron.names;
+    if names.is_empty() {
+        return Some(String::new());
+    }
+    if names.len() > CronEnvironment::NAMES_MAX || !names.iter().all(|name| is_shell_name(name)) {
+        return None;
+    }
+
+    let expansions: Vec<_> = names.iter().map(|name| format!("${{{name}?}}")).collect();
+    Some(format!("sh -c ': \"{}\"' && ", expansions.join(" ")))
+}
+
+fn is_shell_name(name: &str) -> bool {
+    name.starts_with(|c: char| !c.is_ascii_digit())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
 /// What a person needs to run a job by hand the way its crontab line does.

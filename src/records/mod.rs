@@ -54,7 +54,7 @@ pub(crate) use origins::{Origin, Origins};
 pub(crate) use repeats::Repeats;
 pub(crate) use resolution::Resolution;
 pub(crate) use retire::retire;
-pub(crate) use run_details::RunDetails;
+pub(crate) use run_details::{CronEnvironment, RunDetails};
 pub(crate) use runs::{JobEndCause, RecordedRunState, Run, TriedDue, mark_restarts_notified};
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use service::{

@@ -141,6 +141,7 @@ mod commands {
     mod mismatches;
     mod month;
     mod prefer;
+    mod rerun_variables;
     mod resolve;
     mod retention;
     mod retire;

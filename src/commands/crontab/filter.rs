@@ -20,7 +20,7 @@ use crate::cli::{self, CrontabArgs, CrontabFormat};
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError};
 use crate::crontab::{self, KeyDoubt, LineNote, Mode, StoredJobs, Table};
-use crate::exit::Exit;
+use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
 use crate::system::clock;
 
@@ -40,16 +40,18 @@ pub(super) fn run_filter(
 
     let attempt = AssertUnwindSafe(|| convert_or_undo(&mut session, args, &input?));
     match panic::catch_unwind(attempt).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
-        Ok(new_crontab) => output::print_or_fail(&new_crontab)?,
+        Ok((new_crontab, exit)) => {
+            output::print_or_fail(&new_crontab)?;
+            Ok(exit)
+        }
         Err(error) => {
             // Print the input unchanged, or `| crontab -` would install an empty crontab.
             output::print_or_fail(&original)?;
             // The read may have stopped early, for example at the size limit.
             io::copy(&mut source, &mut io::stdout())?;
-            return Err(error.context("the crontab is unchanged"));
+            Err(error.context("the crontab is unchanged"))
         }
     }
-    Ok(Exit::SUCCESS)
 }
 
 /// Prints the input unchanged after a usage error, so that `| crontab -` does not install an empty crontab.
@@ -125,13 +127,13 @@ pub(super) fn open_input(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigErr
     )))
 }
 
-/// Returns the new crontab in the encoding of the input, and prints the notes and warnings about it.
-/// With `--declare`, it also declares the jobs to the store.
+/// Returns the new crontab in the encoding of the input and the exit status, and prints the notes
+/// and warnings about it. With `--declare`, it also declares the jobs to the store.
 fn convert_or_undo(
     session: &mut Session,
     args: &CrontabArgs,
     input: &Input<'_>,
-) -> Result<Vec<u8>, Error> {
+) -> Result<(Vec<u8>, Exit), Error> {
     let console = session.console;
     let machine = Machine::new(&args.store);
     let to_error = |note: LineNote| input.error_for(&note);
@@ -188,7 +190,34 @@ fn convert_or_undo(
                 run it on every host instead",
         );
     }
-    Ok(new_crontab)
+
+    let exit = report_undecided_lines(console, args, input, &rewrite.undecided);
+    Ok((new_crontab, exit))
+}
+
+/// Names the lines that may belong on every host, and returns the filter's exit status.
+fn report_undecided_lines(
+    console: Console,
+    args: &CrontabArgs,
+    input: &Input<'_>,
+    undecided: &[LineNote],
+) -> Exit {
+    // Deployments run `--declare` on the installed crontab, and throw its output away.
+    if args.declare || undecided.is_empty() {
+        for note in undecided {
+            console.notice(&format_args!("warning: {}", input.describe(note)));
+        }
+        return Exit::SUCCESS;
+    }
+
+    for note in undecided {
+        console.warn(&input.describe(note));
+    }
+    console.warn(
+        &"do not install this crontab yet: dblock cannot tell where these jobs should run; add \
+            the comments to the original, and convert it again",
+    );
+    Status::Undecided.into()
 }
 
 /// Warns if the lines of a converted crontab would find no store when cron runs them.

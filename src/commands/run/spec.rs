@@ -12,6 +12,7 @@ use crate::commands::claim::Claim;
 use crate::commands::refusal::{Refused, RefusedStart};
 use crate::commands::session::Session;
 use crate::config;
+use crate::crontab::has_date_test;
 use crate::job::child::{JobSpec, shell_advice};
 use crate::job::outcome::{AcceptedStatuses, Outcome, Unstarted};
 use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
@@ -21,12 +22,13 @@ use crate::lease::call::Call;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
 use crate::output::{self, Console};
-use crate::records::{Condition, JobIdentity, Origin, RunDetails};
+use crate::records::{Condition, CronEnvironment, JobIdentity, Origin, RunDetails};
 use crate::schedule::{
     Every, Preference, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
 };
 use crate::store::RunContext;
 use crate::system::processes::Scope;
+use crate::system::shell::quote;
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
 use crate::views::DueTimes;
@@ -50,6 +52,7 @@ pub(super) struct RunSpec {
     /// The working directory. Read at the start, because a deployment may repoint a symlink while
     /// this run waits.
     directory: Option<String>,
+    cron_environment: Option<CronEnvironment>,
     stray_word: Option<StrayWord>,
 }
 
@@ -58,11 +61,13 @@ impl RunSpec {
         let store_limit = settings.map_or(Ttl::MAX, |settings| settings.endpoint.offers().ttl[1]);
         let ttl = args.ttl_within(store_limit);
         let plan = plan_from(args, ttl);
+        let epilogue = epilogue_from(args, settings);
 
         Self {
             claim: claim_from(args, ttl, plan.kill_after),
             plan,
-            epilogue: epilogue_from(args, settings),
+            cron_environment: config::cron_environment(epilogue.hidden),
+            epilogue,
             command: args.command.clone(),
             reentrant: args.reentrant,
             keep_output: args.keep_output,
@@ -126,6 +131,15 @@ impl RunSpec {
             && !self.accepts_other_statuses
             && config::is_command_recorded_unchanged(&self.command)
             && !terminal::stdin_has_text()
+            && !has_date_test(&self.command_line())
+    }
+
+    fn command_line(&self) -> String {
+        let words = self
+            .command
+            .iter()
+            .map(|word| quote(&word.to_string_lossy()));
+        Vec::from_iter(words).join(" ")
     }
 
     /// Returns what is known of a run before its job begins.
@@ -142,6 +156,7 @@ impl RunSpec {
             } else {
                 None
             },
+            cron: self.cron_environment.clone(),
         }
     }
 
@@ -241,15 +256,22 @@ impl RunSpec {
     /// Returns the context to store with the run's history entry. Call this before the job reads its input.
     pub(super) fn context(&self, start: Option<&ScheduledStart>) -> RunContext {
         // Without a directory, no version suggests a command that repeats the run.
-        let directory = match &self.directory {
+        let mut directory = match &self.directory {
             Some(directory) if self.can_rerun_without_options() => Some(directory.clone()),
             _ => None,
         };
 
+        let mut details = self.details(start);
+        if let Some(cron) = &mut details.cron
+            && !cron.is_default()
+        {
+            cron.directory = directory.take();
+        }
+
         RunContext {
             due: DueTimes::from_start(start).due,
             directory,
-            details: self.details(start),
+            details,
         }
     }
 

@@ -7,6 +7,7 @@
 //! nothing here changes an exit status.
 
 use super::calls::advice_on_calls;
+use super::date_tests::check_date_tests_under_lock;
 use super::host_checks::advice_on_host_check;
 use super::passwords::check_mailed_passwords;
 use super::preferences::check_preferred_hosts;
@@ -47,6 +48,7 @@ pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advi
         .chain(check_ttls_beyond_next_run(table))
         .chain(check_archivers_without_exec(table))
         .chain(check_waiting_services(table))
+        .chain(check_date_tests_under_lock(table))
         .chain(on_calls)
         .chain(on_host_checks);
 

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::calls::{has_process_substitution, mistake_in_call};
+use super::date_tests::check_starts_before_date_tests;
 use crate::crontab::host::{CronHost, StoreSetting};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;
@@ -37,6 +38,7 @@ pub(crate) fn find_mistakes(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineN
                     problems.push(mismatch);
                 }
             }
+            problems.extend(check_starts_before_date_tests(&jobs));
             problems.extend(check_shared_keys(&jobs));
         }
         Err(problem) => problems.push(problem),

@@ -8,6 +8,7 @@
 //! | `settings.rs` | the advice on the configuration file, and on a job that each host may run in turn |
 //! | `status/`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
 //! | `host_checks.rs`, `variables.rs` | the advice on a check that may choose the host, and on a variable that cron refuses |
+//! | `date_tests.rs` | a date test under the lock, or in front of an entry that starts too rarely |
 //! | `scripts.rs` | the scripts and groups around a job, which `status/` and `host_checks.rs` look at |
 //! | `skips.rs` | what the rest of a line does on a host that skips the job |
 //! | `passwords.rs` | the advice on a password that cron would mail |
@@ -16,6 +17,7 @@
 
 pub(super) mod advice;
 mod calls;
+mod date_tests;
 pub(super) mod flocks;
 pub(super) mod host_checks;
 pub(super) mod mistakes;

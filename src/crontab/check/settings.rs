@@ -52,6 +52,7 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
             // Of two scheduled jobs with one key, only one would run.
             if uses_of_keys[&locked.value("key")] == 1 && !has_any_option(locked, &UNFIT_FOR_EVERY)
             {
+                let times = locked.times_behind_date_test(job, &times).unwrap_or(times);
                 text += &format!(
                     "; to run it only once, add --every '{}'",
                     every_value(job, [&times])

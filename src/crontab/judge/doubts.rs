@@ -10,10 +10,12 @@ use super::script::{ScriptFile, read_scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test_operator_position;
 use crate::crontab::read::comments::Marker;
+use crate::crontab::read::dated_job::DatedJob;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, parse_steps};
+use crate::crontab::read::times::Times;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
@@ -102,9 +104,7 @@ pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) ->
     if names_host(job, host) {
         doubts.push(Doubt::NamesHost);
     }
-    if runs_only_after_test(&job.tokens) {
-        doubts.push(doubt_about_test(job));
-    }
+    doubts.extend(doubt_about_own_test(job));
     if has_dispatcher(&steps, is_minutely(job)) {
         doubts.push(Doubt::Dispatcher);
     }
@@ -168,11 +168,23 @@ pub(in crate::crontab) fn runs_only_after_test(command: &[ShellToken]) -> bool {
         })
 }
 
-fn doubt_about_test(job: &JobLine<'_>) -> Doubt {
+fn doubt_about_own_test(job: &JobLine<'_>) -> Option<Doubt> {
+    if !runs_only_after_test(&job.tokens) {
+        return None;
+    }
+
+    // A date test that will stand in front of the lock cannot use up a run.
+    if let Some(dated) = DatedJob::parse(job.command)
+        && let Ok(Some(starts)) = Times::from_job(job)
+        && starts.on_tested_days(job, dated.days).is_some()
+    {
+        return doubt_about_own_test(&job.with_command(&dated.job)?);
+    }
+
     if tests_only_its_result(job) {
-        Doubt::TestOfResult
+        Some(Doubt::TestOfResult)
     } else {
-        Doubt::OwnTest
+        Some(Doubt::OwnTest)
     }
 }
 

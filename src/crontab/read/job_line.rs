@@ -13,7 +13,7 @@ pub(crate) const DEFAULT_PATH: &str = "/usr/bin:/bin";
 pub(super) const BLANKS: [char; 2] = [' ', '\t'];
 
 /// A line with a job. It consists of `head`, `command` and `tail`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::crontab) struct JobLine<'a> {
     pub line: usize,
     pub format: Format,
@@ -44,6 +44,16 @@ pub(in crate::crontab) struct JobLine<'a> {
 impl JobLine<'_> {
     pub(in crate::crontab) fn note(&self, text: impl Into<String>) -> LineNote {
         LineNote::new(self.line, text)
+    }
+
+    /// Returns the line as it would be with another command. Returns `None` if that is empty or
+    /// has an unclosed quote.
+    pub(in crate::crontab) fn with_command<'b>(&'b self, command: &'b str) -> Option<JobLine<'b>> {
+        Some(JobLine {
+            command,
+            tokens: shell::tokenize(command).filter(|tokens| !tokens.is_empty())?,
+            ..self.clone()
+        })
     }
 
     pub(in crate::crontab) fn variable(&self, name: &str) -> Option<&str> {

@@ -3,6 +3,7 @@
 use clap::FromArgMatches as _;
 
 use super::command::simple_commands;
+use super::date_test::TestedDays;
 use super::job_line::JobLine;
 use super::locked::LockedCommand;
 use super::shell::ShellToken;
@@ -218,7 +219,9 @@ pub(super) fn may_change_settings(before: &[ShellToken]) -> bool {
 fn keeps_settings(command: &[ShellToken]) -> bool {
     const PROGRAMS: &str = "cd chronic flock ionice nice nohup sleep timeout";
 
-    is_among(PROGRAMS, command[0].file_name()) && !command.iter().any(changes_user_or_variables)
+    let is_harmless_program = is_among(PROGRAMS, command[0].file_name())
+        && !command.iter().any(changes_user_or_variables);
+    is_harmless_program || TestedDays::from_test(command).is_some()
 }
 
 fn changes_user_or_variables(word: &ShellToken) -> bool {

@@ -2,6 +2,7 @@
 
 use super::arguments::{RunOption, are_for_dblock, parse_run_options, position_of_dblock};
 use super::command::{is_preparation, random_delay, simple_commands};
+use super::date_test::TestedDays;
 use super::directives::NamedKeys;
 use super::job_line::JobLine;
 use super::naming::looks_generated;
@@ -101,6 +102,32 @@ impl<'a> LockedCommand<'a> {
         !simple_commands(self.before).any(|command| TESTS.contains(&command[0].file_name()))
     }
 
+    /// Returns what stands before dblock, apart from a random delay.
+    fn after_delay(&self) -> &'a [ShellToken] {
+        let line_start = [self.before, std::slice::from_ref(self.program)].concat();
+        let delay_tokens = random_delay(&line_start).map_or(0, |delay| delay.token_count);
+        &self.before[delay_tokens..]
+    }
+
+    /// Returns the `TEST` of `TEST && dblock run`, if it is one of the usual date tests.
+    pub(in crate::crontab) fn date_test(&self) -> Option<(&'a [ShellToken], TestedDays)> {
+        let (operator, test) = self.after_delay().split_last()?;
+        if !operator.is_operator_in(&["&&"]) {
+            return None;
+        }
+        Some((test, TestedDays::from_test(test)?))
+    }
+
+    /// Returns the `starts` of the line at which its date test lets dblock run, if they are known.
+    pub(in crate::crontab) fn times_behind_date_test(
+        &self,
+        job: &JobLine<'_>,
+        starts: &Times,
+    ) -> Option<Times> {
+        let (_, days) = self.date_test()?;
+        starts.on_tested_days(job, days)
+    }
+
     pub(in crate::crontab) fn has_once_option(&self) -> bool {
         self.option("once").is_some() || self.option("once-per").is_some()
     }
@@ -115,7 +142,10 @@ impl<'a> LockedCommand<'a> {
         };
 
         match Times::from_job(job) {
-            Ok(Some(times)) => !times.is_due_at_each_start(every),
+            Ok(Some(starts)) => {
+                let times = self.times_behind_date_test(job, &starts).unwrap_or(starts);
+                !times.is_due_at_each_start(every)
+            }
             Ok(None) | Err(_) => true,
         }
     }
@@ -129,9 +159,8 @@ impl<'a> LockedCommand<'a> {
         let is_ours = |key| looks_generated(key) || named_keys.contains(key);
         let has_our_key = job.directive.is_some() || self.value("key").is_some_and(is_ours);
 
-        // A conversion leaves nothing outside the lock, except for a random delay.
-        let delay_tokens = random_delay(&job.tokens).map_or(0, |delay| delay.token_count);
-        let begins_with_dblock = self.before.is_empty() || self.before.len() == delay_tokens;
+        // A conversion leaves nothing outside the lock, except for a random delay and a date test.
+        let begins_with_dblock = self.after_delay().is_empty() || self.date_test().is_some();
         let locks_everything = begins_with_dblock && self.after.is_empty();
 
         has_our_key && self.option("every").is_some() && locks_everything

@@ -8,6 +8,7 @@
 //! | `inline_script.rs` | the script in the arguments of `sh -c`, if it can be read for certain |
 //! | `redirections.rs` | where a command sends its output |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
+//! | `date_test.rs`, `dated_job.rs` | a test of the date; a command that begins with one |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
 //! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
 //! | `arguments.rs`, `directives.rs` | the options in such a line, and those in its comment |
@@ -20,6 +21,8 @@ pub(super) mod alert;
 pub(super) mod arguments;
 pub(super) mod command;
 pub(super) mod comments;
+pub(super) mod date_test;
+pub(super) mod dated_job;
 pub(super) mod directives;
 pub(super) mod expansion;
 pub(super) mod inline_script;

@@ -16,7 +16,7 @@ use crate::cli;
 use crate::crontab::note::LineNote;
 use crate::durations;
 use crate::lock::Key;
-use crate::schedule::Every;
+use crate::schedule::{Calendar, Every};
 
 pub(in crate::crontab) fn times_of(job: &JobLine<'_>) -> Result<Option<Times>, LineNote> {
     Times::from_job(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
@@ -26,7 +26,9 @@ pub(in crate::crontab) fn times_of(job: &JobLine<'_>) -> Result<Option<Times>, L
 pub(in crate::crontab) struct ScheduledLine<'a> {
     pub job: &'a JobLine<'a>,
     pub locked: LockedCommand<'a>,
+    /// When the line starts dblock. Behind a test that dblock does not know, that happens less often.
     pub times: Times,
+    pub are_times_known: bool,
 }
 
 /// Returns the lines of each job that has `--every`.
@@ -46,6 +48,10 @@ pub(in crate::crontab) fn scheduled_lines_by_job<'a>(
             times = times.with_delay(delay.longest.min(durations::FOREVER));
         }
 
+        let behind_date_test = locked.times_behind_date_test(job, &times);
+        let are_times_known = locked.always_reaches_dblock() || behind_date_test.is_some();
+        let times = behind_date_test.unwrap_or(times);
+
         let key = match named_key(job) {
             Some(key) if !job.is_directive_stray => Some(key),
             _ => locked.value("key").map(str::to_owned),
@@ -56,7 +62,12 @@ pub(in crate::crontab) fn scheduled_lines_by_job<'a>(
         if index == jobs.len() {
             jobs.push(Vec::new());
         }
-        jobs[index].push(ScheduledLine { job, locked, times });
+        jobs[index].push(ScheduledLine {
+            job,
+            locked,
+            times,
+            are_times_known,
+        });
     }
     Ok(jobs)
 }
@@ -70,13 +81,9 @@ impl ScheduledLine<'_> {
     /// them.
     pub(in crate::crontab) fn corrected_every(&self, lines: &[Self]) -> Option<String> {
         let given = self.locked.value("every")?;
-        let is_set_by_comment = self
-            .job
-            .directive
-            .is_some_and(|text| text.contains("--every"));
         // A variable has a value only when cron runs the line.
-        let is_known = !given.contains('$') && self.locked.always_reaches_dblock();
-        if is_set_by_comment || !is_known {
+        let is_known = !given.contains('$') && self.are_times_known;
+        if self.is_every_set_by_comment() || !is_known {
             return None;
         }
 
@@ -85,6 +92,24 @@ impl ScheduledLine<'_> {
             return None;
         }
         Some(right)
+    }
+
+    pub(in crate::crontab) fn is_every_set_by_comment(&self) -> bool {
+        self.job
+            .directive
+            .is_some_and(|text| text.contains("--every"))
+    }
+
+    /// Returns whether its `--every` has a time at which cron starts none of the job's `lines`.
+    pub(in crate::crontab) fn misses_due_times(&self, lines: &[Self]) -> bool {
+        let starts = times::every_value(self.job, lines.iter().map(|line| &line.times));
+        let every = self.locked.value("every").map(cli::parse_every);
+        match (starts.parse::<Calendar>(), every) {
+            (Ok(starts), Some(Ok(Every::Calendar(due)))) => {
+                !due.has_named_zone() && !starts.includes(&due)
+            }
+            _ => false,
+        }
     }
 
     /// Returns the beginning of its `--every`, if that repeats a `CRON_TZ` which BusyBox ignores.

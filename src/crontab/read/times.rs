@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::date_test::{TestedDays, WEEKDAYS};
 use super::job_line::JobLine;
 use crate::cli::{self, CrontabFormat as Format};
 use crate::durations;
@@ -57,9 +58,71 @@ impl Times {
         }
     }
 
+    /// Returns the times at which the line starts and its date test is true, if these are the last
+    /// day or the first such weekday of each of its months.
+    pub(in crate::crontab) fn on_tested_days(
+        &self,
+        job: &JobLine<'_>,
+        tested: TestedDays,
+    ) -> Option<Self> {
+        // With these variables, cron and date(1) may be in different zones, and so on different days.
+        let has_zone = job.zone("TZ").is_some() || job.zone("CRON_TZ").is_some();
+        if has_zone || job.cut.is_some() {
+            return None;
+        }
+
+        let fields: Vec<_> = as_five_fields(&self.fields).split(' ').collect();
+        let [minute, hour, _, month, _] = fields[..] else {
+            return None;
+        };
+        let on = |day: &str, weekday: &str| format!("{minute} {hour} {day} {month} {weekday}");
+        let starts: Calendar = self.fields.parse().ok()?;
+        let starts_exactly = |fields: String| {
+            let other = fields.parse::<Calendar>();
+            other.is_ok_and(|other| other.includes(&starts) && starts.includes(&other))
+        };
+        let on_first = |weekday: usize| {
+            let name = WEEKDAYS[weekday][..3].to_uppercase();
+            match job.format {
+                // BusyBox ends a line at any `#`.
+                Format::Busybox => on("1-7", &format!("+{name}")),
+                Format::User | Format::System => on("*", &format!("{name}#1")),
+            }
+        };
+
+        let fields = match tested {
+            TestedDays::LastOfMonth => on("L", "*"),
+            TestedDays::Weekday(day) if starts_exactly(on("1-7", "*")) => on_first(day),
+            TestedDays::Weekday(_) => return None,
+            TestedDays::FirstWeek => (0..WEEKDAYS.len())
+                .find(|day| starts_exactly(on("*", &day.to_string())))
+                .map(on_first)?,
+        };
+        let due: Calendar = fields.parse().ok()?;
+        if !starts.includes(&due) {
+            return None;
+        }
+
+        Some(Self {
+            period: due.min_and_max_period().0,
+            fields,
+            spread: self.spread,
+        })
+    }
+
     pub(super) fn with_delay(mut self, delay: Duration) -> Self {
         self.spread += delay;
         self
+    }
+}
+
+/// Spells out the names that a line with a date test may have in place of its fields.
+fn as_five_fields(fields: &str) -> &str {
+    match fields {
+        "@hourly" => "0 * * * *",
+        "@daily" | "@midnight" => "0 0 * * *",
+        "@weekly" => "0 0 * * 0",
+        _ => fields,
     }
 }
 
@@ -106,7 +169,7 @@ pub(in crate::crontab) fn grace_value<'a>(
 }
 
 /// Returns whether the starts of some lines fit a given `--every` and `--grace`.
-pub(super) fn starts_fit_every(lines: &str, every: &str, grace: Option<&str>) -> bool {
+pub(in crate::crontab) fn starts_fit_every(lines: &str, every: &str, grace: Option<&str>) -> bool {
     let Ok(starts) = lines.parse::<Calendar>() else {
         return true;
     };

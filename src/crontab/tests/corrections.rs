@@ -163,6 +163,7 @@ fn doubtful_line_is_converted_with_a_warning() {
         let mut edit = converted(&text, None).expect(&text);
         assert!(edit.text.contains("dblock run"), "{text}");
         edit.notes.retain(|note| note.text.starts_with("warning"));
+        edit.notes.append(&mut edit.undecided);
         assert_one_note(&edit.notes, words, &text);
     }
 }

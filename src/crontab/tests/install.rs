@@ -13,7 +13,7 @@ fn proposals(text: &str) -> Vec<Proposal> {
 }
 
 /// Returns the installed crontab. Each question gets this answer, or else the proposed one.
-fn installed(text: &str, answer: Option<Placement>) -> String {
+pub(super) fn installed(text: &str, answer: Option<Placement>) -> String {
     let mut proposals = proposals(text);
     for proposal in proposals.iter_mut().filter(|proposal| proposal.is_open) {
         proposal.placement = answer.unwrap_or(proposal.placement);

@@ -1,5 +1,6 @@
 mod advice;
 mod corrections;
+mod date_tests;
 mod install;
 mod proportion;
 mod review;
@@ -184,8 +185,8 @@ fn whole_command_runs_under_the_lock() {
         * * * * * dblock run --every '* * * * *' --key poll-X -- /bin/sh -c 'sleep $((RANDOM\%50)) && /opt/poll'
         -10~40 2 * * * -n /opt/quiet
         -10~40 2 * * * -n dblock run --every '10 2 * * *' --key quiet-X --grace 90m -- /opt/quiet
-        0 9 1-7 * * [ $(date +\%u) = 7 ] && cd /srv && ./monthly
-        0 9 1-7 * * dblock run --every '0 9 1-7 * *' --key monthly-X -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { cd /srv && ./monthly; }'
+        0 9 8-14 * * [ $(date +\%u) = 7 ] && cd /srv && ./monthly
+        0 9 8-14 * * dblock run --every '0 9 8-14 * *' --key monthly-X -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { cd /srv && ./monthly; }'
         0 1 * * * tar cf "$(date +%F).tar" .
         0 1 * * * dblock run --every '0 1 * * *' --key tar-cf-X -- /bin/sh -c 'tar cf "$(date +%F).tar" .'
         17 * * * * root cd / && run-parts /opt/hourly

@@ -1,11 +1,12 @@
 //! Puts the jobs of a crontab under dblock, and takes them out again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use super::comments::add_to_comment;
-use super::keys::{JobKey, Keys};
+use super::date_tests::{MovableTest, movable_date_tests};
+use super::keys::{JobKey, Keys, restore_date_test};
 use super::remedies;
-use super::wrapper::{ConvertOptions, Mode, Wrapper};
+use super::wrapper::{ConvertOptions, Mode, Wrapper, locked_part};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::find_doubts;
@@ -33,6 +34,8 @@ pub(crate) struct EditedCrontab {
     pub notes: Vec<LineNote>,
     /// The warnings about keys that differ from those of version 0.2.1.
     pub new_keys: Vec<LineNote>,
+    /// The lines that are now locked, but may belong on every host. A comment has to decide.
+    pub undecided: Vec<LineNote>,
 }
 
 /// The new command of each line that changes.
@@ -43,6 +46,7 @@ struct Changes {
     comments: BTreeMap<usize, String>,
     notes: Vec<LineNote>,
     new_keys: Vec<LineNote>,
+    undecided: Vec<LineNote>,
 }
 
 impl Changes {
@@ -86,6 +90,7 @@ impl Changes {
             text: lines.concat(),
             notes: self.notes,
             new_keys: self.new_keys,
+            undecided: self.undecided,
         }
     }
 }
@@ -96,29 +101,98 @@ pub(crate) fn convert(
     options: &ConvertOptions<'_>,
     host: &dyn CronHost,
 ) -> Result<EditedCrontab, LineNote> {
-    let wrapped = wrap_jobs(table, options, host)?;
+    let mut edit = wrap_jobs(table, options, host)?;
 
     // A second pass, because a new line may add another start time to a job that is already
     // converted.
-    let mut wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
+    let align = |converted: &Table<'_>| align_options(converted, options);
+    edit_again(&mut edit, table, host, align)?;
+
+    let has_moved_a_test = edit_again(&mut edit, table, host, |converted| {
+        move_date_tests(converted, table, options.mode, host)
+    })?;
+    if has_moved_a_test {
+        edit_again(&mut edit, table, host, align)?;
+    }
+
+    edit.notes
+        .extend(table.errors.iter().chain(&table.warnings).cloned());
+    edit.notes.sort_by_key(|note| note.line);
+    Ok(edit)
+}
+
+/// Applies a further pass to an edit of the `original`. Returns whether that has changed anything.
+fn edit_again(
+    edit: &mut EditedCrontab,
+    original: &Table<'_>,
+    host: &dyn CronHost,
+    pass: impl Fn(&Table<'_>) -> Result<EditedCrontab, LineNote>,
+) -> Result<bool, LineNote> {
+    let mut table = Table::read(&edit.text, Some(original.format), host)?;
     // A job that has only now been locked takes the options of any comment above it.
-    for (new, old) in wrapped_table.jobs.iter_mut().zip(&table.jobs) {
+    for (new, old) in table.jobs.iter_mut().zip(&original.jobs) {
         new.is_directive_stray &= mentions_dblock(old);
     }
-    let aligned = align_options(&wrapped_table, options)?;
+    let EditedCrontab {
+        text, mut notes, ..
+    } = pass(&table)?;
 
-    // A line that the first pass has changed already has its note.
-    let mut notes = aligned.notes;
-    notes.retain(|note| table.lines[note.line - 1] == wrapped_table.lines[note.line - 1]);
-    notes.extend(wrapped.notes);
-    notes.extend(table.errors.iter().chain(&table.warnings).cloned());
-    notes.sort_by_key(|note| note.line);
+    // A line that an earlier pass has changed already has its note.
+    notes.retain(|note| original.lines[note.line - 1] == table.lines[note.line - 1]);
+    edit.notes.extend(notes);
 
-    Ok(EditedCrontab {
-        text: aligned.text,
-        notes,
-        new_keys: wrapped.new_keys,
-    })
+    let has_changed = text != edit.text;
+    edit.text = text;
+    Ok(has_changed)
+}
+
+/// Moves the usual date tests in front of the lock.
+fn move_date_tests(
+    table: &Table<'_>,
+    original: &Table<'_>,
+    mode: Mode,
+    host: &dyn CronHost,
+) -> Result<EditedCrontab, LineNote> {
+    // The filter leaves the command of a converted entry alone, because other hosts have it too.
+    let new_lines: HashSet<_> = original
+        .jobs
+        .iter()
+        .filter(|job| !mentions_dblock(job))
+        .map(|job| job.line)
+        .collect();
+    let movable = movable_date_tests(table, |job| {
+        new_lines.contains(&job.line) || (mode != Mode::Filter && job.marker.is_none())
+    });
+
+    let mut changes = Changes::default();
+    for job in &table.jobs {
+        if let Some(test) = movable.get(&job.line)
+            && let Some(command) = command_with_test_in_front(job, test, mode, host)
+        {
+            changes.set_command(job, command, "moved the date test in front of the lock")?;
+        }
+    }
+    Ok(changes.apply(table))
+}
+
+fn command_with_test_in_front(
+    job: &JobLine<'_>,
+    MovableTest { dated, every }: &MovableTest,
+    mode: Mode,
+    host: &dyn CronHost,
+) -> Option<String> {
+    let locked = LockedCommand::parse(job)?;
+    let every = BTreeMap::from([("every", format!("--every {}", quoted(every)))]);
+    let command = command_with_options(job, &locked, every);
+
+    let old_job = &job.command[locked.command[0].span.start..];
+    let (delay, dblock) = command
+        .strip_suffix(old_job)?
+        .split_at(locked.program.span.start);
+
+    let rest = job.with_command(&dated.job)?;
+    let new_job = locked_part(&rest, &rest.tokens, mode, host);
+    Some(format!("{delay}{} && {dblock}{new_job}", dated.test))
 }
 
 /// Puts each job under the lock that belongs there, and takes out those whose comment says so.
@@ -225,12 +299,24 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
         let warning = format!("warning: {}", remedies::CHANGED_KEY_WARNING);
         changes.new_keys.push(job.note(warning));
     }
-    if is_undecided
-        && let Some(warning) = remedies::conversion_warning(&find_doubts(job, host), wrapper)
-    {
-        changes.add_note(job, format!("warning: {warning}"));
+    if is_undecided {
+        report_doubts(wrapper, &key, keys, changes);
     }
     Ok(())
+}
+
+/// Notes the doubts about a job that the filter has converted without a comment.
+fn report_doubts(wrapper: &Wrapper<'_>, key: &str, keys: &Keys, changes: &mut Changes) {
+    let job = wrapper.job;
+    let doubts = find_doubts(job, wrapper.host);
+
+    if let Some(request) = remedies::request_for_decision(&doubts, job, key)
+        && !keys.is_chosen_by_user(key)
+    {
+        changes.undecided.push(job.note(request));
+    } else if let Some(warning) = remedies::conversion_warning(&doubts, wrapper) {
+        changes.add_note(job, format!("warning: {warning}"));
+    }
 }
 
 /// Returns what deserves a look about the first word of a converted job.
@@ -376,7 +462,10 @@ fn advice_to_retire(locked: &LockedCommand<'_>) -> String {
 }
 
 fn unwrapped_command(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> String {
-    job.command[..locked.program.span.start].to_owned() + &command_without_dblock(job, locked)
+    let first = locked
+        .date_test()
+        .map_or(locked.program, |(test, _)| &test[0]);
+    job.command[..first.span.start].to_owned() + &command_without_dblock(job, locked)
 }
 
 fn command_without_dblock(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> String {
@@ -391,7 +480,7 @@ fn command_without_dblock(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> Stri
         let hook = job.escape_percent(&hook.replace("\\%", "%"));
         command = command::join_with_and(&command, &hook);
     }
-    command
+    restore_date_test(job, locked, command)
 }
 
 /// Returns the crontab without what [`convert`] has added. The key of a job that has been edited since goes

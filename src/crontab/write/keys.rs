@@ -5,15 +5,22 @@ use std::collections::{HashMap, HashSet};
 use crc32fast::Hasher;
 
 use crate::crontab::note::LineNote;
+use crate::crontab::read::command::{original_command, wrap_in_shell};
+use crate::crontab::read::dated_job::DatedJob;
 use crate::crontab::read::directives::{named_key, named_keys};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::naming;
 use crate::crontab::read::shell::{self, ShellToken};
+use crate::crontab::read::syntax::span_of;
 use crate::crontab::read::table::Table;
 
 /// How many keys are tried for one job: many times the number of checksums.
 const TRIES: usize = 1 << 20;
+
+/// How many of a command's checksums are compared with a key. Each further one stands for another
+/// job of the crontab with the same command.
+const CHECKSUMS_COMPARED: usize = 8;
 
 /// The keys of a crontab's jobs.
 #[derive(Default)]
@@ -43,9 +50,10 @@ impl Keys {
                 && locked.is_converted(job, &named)
                 && let Some(key) = locked.value("key")
             {
-                let command = &job.command[locked.command[0].span.start..];
+                let command = command_with_test_under_lock(job, &locked)
+                    .unwrap_or_else(|| job.command[span_of(locked.command)].to_owned());
                 keys.by_job
-                    .insert(fingerprint(job, command), key.to_owned());
+                    .insert(fingerprint(job, &command), key.to_owned());
                 keys.taken.insert(key.to_owned());
                 keys.chosen.insert(key.to_owned());
             }
@@ -154,6 +162,53 @@ impl Keys {
         }
         None
     }
+}
+
+/// Puts the date test of a converted line, if it has one in front of dblock, back before `command`.
+///
+/// The line no longer shows whether the original had `&&`, `||` or `if`, but its key does, because
+/// that has the original's checksum.
+pub(super) fn restore_date_test(
+    job: &JobLine<'_>,
+    locked: &LockedCommand<'_>,
+    command: String,
+) -> String {
+    let Some((test, days)) = locked.date_test() else {
+        return command;
+    };
+    let dated = DatedJob {
+        test: job.command[span_of(test)].to_owned(),
+        days,
+        job: command,
+    };
+
+    let key = locked.value("key").unwrap_or_default();
+    let spellings = dated.spellings();
+    let original = spellings
+        .iter()
+        .find(|text| has_checksum_of(key, job, text));
+    match original.or(spellings.first()) {
+        Some(text) => text.clone(),
+        None => dated.with_if(),
+    }
+}
+
+fn has_checksum_of(key: &str, job: &JobLine<'_>, command: &str) -> bool {
+    let tokens = shell::tokenize(command).unwrap_or_default();
+    let identity = checksum_input(job, command, &tokens);
+    (0..CHECKSUMS_COMPARED).any(|collisions| {
+        let checksum = crc32fast::hash((identity.clone() + &"\n".repeat(collisions)).as_bytes());
+        naming::generated_key(naming::without_checksum(key), checksum) == key
+    })
+}
+
+/// Returns what a line had after its `--` before its date test was moved out. The test is part of
+/// what makes two lines one job.
+fn command_with_test_under_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> Option<String> {
+    locked.date_test()?;
+    let command = restore_date_test(job, locked, original_command(job, locked.command));
+    let original = job.with_command(&command)?;
+    Some(wrap_in_shell(&original, &original.tokens))
 }
 
 /// Returns whether `name`, which may have a prefix, is one that a conversion could give to the

@@ -2,6 +2,7 @@
 
 use super::wrapper::Wrapper;
 use crate::crontab::judge::doubts::Doubt;
+use crate::crontab::read::job_line::JobLine;
 
 const ACCEPT_FILTER: &str = "--success-exit 1";
 const ALLOW_OVERLAP: &str = "--leftovers leave";
@@ -119,6 +120,28 @@ pub(super) fn conversion_warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Opt
         Some(line) => format!("{gravest}; use this line instead: {line}"),
         None => format!("{gravest}; {}", remedy_for_converted_job(gravest)),
     })
+}
+
+/// Returns the filter's question about a job that may belong on every host, if it has such a doubt.
+pub(super) fn request_for_decision(
+    doubts: &[Doubt],
+    job: &JobLine<'_>,
+    key: &str,
+) -> Option<String> {
+    let doubt = doubts.iter().find(|doubt| {
+        matches!(
+            doubt,
+            Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest
+        )
+    })?;
+    let place = match job.marker {
+        Some(marker) if marker.covers_only_next_job() => format!("{}'s comment", marker.program),
+        _ => "the line".to_owned(),
+    };
+    Some(format!(
+        "{doubt}; above {place}, put '# dblock: skip' to leave the job unlocked on every host, or \
+         '# dblock: --key {key}' to run it on only one"
+    ))
 }
 
 /// Returns whether the remedy for a converted job is to take it out of the lock.

@@ -5,6 +5,7 @@ use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{CronHost, StoreSetting, shell_requirement, withheld_password};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::{self, random_delay};
+use crate::crontab::read::dated_job::DatedJob;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
 use crate::crontab::read::naming;
@@ -99,7 +100,22 @@ impl<'a> Wrapper<'a> {
     /// and perhaps with the job in the background.
     pub(super) fn line_with_fixed_key(&self, more_options: &str, in_background: bool) -> String {
         let job = self.job;
-        let start = self.dblock_prefix(&self.fixed_key());
+        let command = self.command_with_key(&self.fixed_key(), more_options, in_background);
+
+        let line = [job.head.trim_start(), &command, job.tail.trim_end()].concat();
+        without_piped_password(&line, job.command, &job.tokens)
+    }
+
+    fn command_with_key(&self, key: &str, more_options: &str, in_background: bool) -> String {
+        let job = self.job;
+        if let Some(dated) = DatedJob::parse(job.command)
+            && let Some(times) = self.times.on_tested_days(job, dated.days)
+            && let Some(rest) = job.with_command(&dated.job)
+        {
+            let wrapper = Wrapper::new(&rest, &times, self.options, self.host);
+            let command = wrapper.command_with_key(key, more_options, in_background);
+            return format!("{} && {command}", dated.test);
+        }
 
         // A random delay goes under the lock here, so that the line needs no --grace.
         let command = if in_background {
@@ -110,28 +126,12 @@ impl<'a> Wrapper<'a> {
         } else {
             self.locked_part()
         };
-
-        let head = job.head.trim_start();
-        let tail = job.tail.trim_end();
-        let line = format!("{head}{start}{more_options} -- {command}{tail}");
-        without_piped_password(&line, job.command, &job.tokens)
+        format!("{}{more_options} -- {command}", self.dblock_prefix(key))
     }
 
     /// Returns what follows the `--`.
     fn locked_part(&self) -> String {
-        let Self { job, tokens, .. } = *self;
-        if command::can_run_without_shell(job, tokens) && !self.needs_shell() {
-            job.command[tokens[0].span.start..].to_owned()
-        } else {
-            command::wrap_in_shell(job, tokens)
-        }
-    }
-
-    fn needs_shell(&self) -> bool {
-        let need = shell_requirement(self.job, &self.tokens[0].text, self.host);
-        // Hosts with different commands for one key report a mismatch, so the filter changes its
-        // output only for a job that is known to go wrong.
-        need.is_some_and(|need| need.is_certain || self.options.mode != Mode::Filter)
+        locked_part(self.job, self.tokens, self.options.mode, self.host)
     }
 
     /// Returns dblock and its options.
@@ -194,4 +194,25 @@ impl<'a> Wrapper<'a> {
     fn planned_launch(&self, store_options: &str) -> Option<Launch<'a>> {
         Launch::from_store_options(self.job, &shell::tokenize(store_options)?)
     }
+}
+
+/// Returns the words after the `--` that run a job's command, from the first of `tokens` on.
+pub(super) fn locked_part(
+    job: &JobLine<'_>,
+    tokens: &[ShellToken],
+    mode: Mode,
+    host: &dyn CronHost,
+) -> String {
+    if command::can_run_without_shell(job, tokens) && !needs_shell(job, &tokens[0], mode, host) {
+        job.command[tokens[0].span.start..].to_owned()
+    } else {
+        command::wrap_in_shell(job, tokens)
+    }
+}
+
+fn needs_shell(job: &JobLine<'_>, program: &ShellToken, mode: Mode, host: &dyn CronHost) -> bool {
+    let need = shell_requirement(job, &program.text, host);
+    // Hosts with different commands for one key report a mismatch, so the filter changes its
+    // output only for a job that is known to go wrong.
+    need.is_some_and(|need| need.is_certain || mode != Mode::Filter)
 }

@@ -10,6 +10,8 @@
 #   cured    has conditions, one on each line, which all hold only once the advice is followed
 set -u
 title=$1
+# Without a TERM, dblock would take the steps for the variables of a crontab.
+export TERM=dumb
 
 mkdir -p .config/dblock
 echo "url = '${URL:-sqlite:$PWD/locks.db}'" >.config/dblock/config.toml

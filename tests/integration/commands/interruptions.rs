@@ -520,7 +520,9 @@ fn assert_runs_are_kept_without_details(store: TestStore, table: &str) {
     store.query(&format!("ALTER TABLE {table} DROP COLUMN details"));
     let fleet = Fleet::on(store);
     for _ in 0..2 {
-        fleet.cron("--timeout 1h", "exit 3").wait().code(3).quiet();
+        // A run under cron would need that column for its variables.
+        let by_hand = fleet.shell("dblock run -k $K --timeout 1h -- sh -c 'exit 3'");
+        by_hand.env("TERM", "dumb").run().code(3).quiet();
     }
     let card = fleet.dblock("status $K");
     assert!(card.text().contains(" && dblock run --key "), "{card:?}");

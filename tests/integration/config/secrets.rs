@@ -158,7 +158,8 @@ fn the_conversion_of_a_crontab_repeats_no_secret_in_a_key_or_a_message() {
         COMMANDS.map(|command| format!("0 3 * * * {}\n", command.replace("SECRET", SECRET)));
     fs::write(store.file("crontab"), lines.concat()).expect("a file");
     let filter = format!("dblock crontab <{}", store.file("crontab").display());
-    let converted = store.shell(&filter).run().code(0);
+    // Some of these jobs look like upkeep of the host.
+    let converted = store.shell(&filter).run().code(65);
     // Version 0.2.1 made one of the secrets part of a key, and the warning says where to see that.
     let messages = converted.stderr_text();
     assert_eq!(messages.matches("0.2.1").count(), 1, "{messages}");

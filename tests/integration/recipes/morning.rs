@@ -29,11 +29,19 @@ impl Morning {
         for key in ["backup", "digest", "invoices"] {
             morning.clock.set_to(NIGHT);
             let entry = standard_entry().replace("report", key);
-            morning.on("web-1", &entry).run().code(0);
+            morning.under_cron("web-1", &entry).run().code(0);
         }
         morning.clock.set_to(NIGHT);
-        morning.on("web-2", &standard_entry()).run().code(3);
+        morning.under_cron("web-2", &standard_entry()).run().code(3);
         morning
+    }
+
+    /// Returns an entry of a crontab that sets no variables. Those of the test seem to come from PAM.
+    fn under_cron(&self, name: &str, entry: &str) -> Dblock {
+        let script = r#"env >/opt/environment; mount --bind /opt/environment /etc/environment
+            program=$(command -v dblock); dblock() { "$program" "$@"; }
+            PATH=/usr/bin:/bin; unset COMMAND; eval "$ENTRY""#;
+        self.on(name, script).env("ENTRY", entry)
     }
 
     /// Returns a command on a host that has the programs in /opt.

@@ -27,7 +27,7 @@ impl Window {
         // About noon, so that no key becomes due again.
         let zone = format!("Etc/GMT{:+}", *HOUR - 12);
         terminal.line(&format!(
-            "export HOME='{}' PATH='{programs}':$PATH TZ={zone} CALLS=$PWD/calls",
+            "export HOME='{}' PATH='{programs}':$PATH TZ={zone} TERM=dumb CALLS=$PWD/calls",
             home.display()
         ));
         terminal.line("stty -echo; PS1= PS2=; echo ready$((6 * 7))");

@@ -74,7 +74,7 @@ fn a_command_that_keeps_or_waives_its_status_gets_none() {
         "cd /srv; . /env; export A=1; sleep 9; JOB >log 2>&1",
         "cd /srv || exit; JOB && /opt/upload",
         "rm -f old; JOB",
-        "[ $(date +\\%u) = 7 ] && JOB",
+        "[ $(cat mode) = on ] && JOB",
         "ps ax | grep -q name || JOB",
         "cat input | JOB",
         "JOB | gzip || true",

@@ -1,11 +1,13 @@
 //! `dblock crontab`: a converted line does on three hosts what the original does on one.
 
+mod date_tests;
 mod defaults;
 mod exit_status;
 mod fleet;
 mod install;
 mod keys_of_others;
 mod questions;
+mod undecided;
 
 use std::collections::BTreeMap;
 use std::fs;
