@@ -15,7 +15,7 @@
 //! | a service is down, or up again | the top of `condition.rs`, and `inhibit/service.rs` |
 //! | the trouble comes and goes | `flapping.rs` |
 //! | a job succeeds again after due times without a success | `missed.rs` |
-//! | a long run or another command covers a due time | `unserved.rs` |
+//! | a long run covers a due time | `unserved.rs` |
 //! | a job is started a second time | `restarts.rs` |
 //! | a host has an old crontab or two users, or is lost | `hosts.rs` |
 //! | a restore has removed an open incident from the ledger | `forgotten.rs` |

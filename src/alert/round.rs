@@ -8,12 +8,11 @@ use std::time::Duration;
 
 use super::memory::HostMemory;
 use super::notification::{KeyUpdate, Maintenance, StoreDown};
-use super::unserved;
 use super::update::updates_for;
 use crate::config::ConfigError;
 use crate::health::Overview;
 use crate::lock::rules::Rows;
-use crate::lock::{Key, Query};
+use crate::lock::Key;
 use crate::records::Ledger;
 use crate::schedule::ScheduleState;
 use crate::store::StoreError;
@@ -56,20 +55,6 @@ impl StoredLedger {
             outdated,
             now,
         }
-    }
-
-    /// Returns the keys whose history has to be read in full since their last scheduled success.
-    pub(crate) fn histories_to_read(&self, overview: &Overview) -> Vec<(Key, Query)> {
-        let mut entries = self.ledger.entries();
-        let mut queries = Vec::new();
-        for state in &overview.schedules {
-            let key = state.job.key();
-            let entry = entries.remove(key).unwrap_or_default();
-            if let Some(query) = unserved::history_query(overview.facts(key), &entry) {
-                queries.push((key.clone(), query));
-            }
-        }
-        queries
     }
 }
 

@@ -162,7 +162,7 @@ impl<'a> Facts<'a> {
             DiagnosisKind::Failing if self.recorded_failure().is_some() => self.last_runner(),
             _ => self
                 .last_runner()
-                .filter(|who| job.is_none_or(|job| !job.is_other_command(who))),
+                .filter(|who| job.is_none_or(|job| job.is_own_command(who))),
         };
 
         // The schedule stores only a truncated command, but is available on stores without a

@@ -67,9 +67,6 @@ pub(crate) struct Past {
     /// A host whose last run was by a dblock that would refuse `--grace`.
     pub old_host: Option<String>,
     pub earlier_view: LegacyView,
-    /// The entries since the last success with `--every`, oldest first. Only `dblock alert` reads them, and
-    /// only if another command may hide a lost due time.
-    pub since_scheduled_success: Vec<Entry>,
 }
 
 /// What versions before 0.2.3 conclude from the same history. An alert must not report a recovery if
@@ -117,7 +114,6 @@ impl Past {
         refused_at: None,
         has_slots: false,
         old_host: None,
-        since_scheduled_success: Vec::new(),
         earlier_view: LegacyView {
             usual: None,
             has_failed: false,
@@ -206,7 +202,6 @@ impl Past {
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
             old_host: host_without_grace_support(entries),
-            since_scheduled_success: Vec::new(),
             earlier_view: LegacyView::from_history(entries, successes),
         }
     }

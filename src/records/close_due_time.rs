@@ -1,4 +1,4 @@
-//! What marks a due time as done without a scheduled run: any other success, and `dblock resolve`.
+//! What marks a due time as done without a scheduled run: a success without `--every`, and `dblock resolve`.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Entry, Now, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
-/// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes
+/// Records the end of a job in its key's schedule. A success, even an unscheduled one, becomes
 /// the last success. An unscheduled one marks a due time as done only if a scheduled run has
 /// already tried it.
 pub(crate) fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {

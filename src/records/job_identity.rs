@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct JobIdentity {
     /// A checksum of the command and the schema.
     pub id: u32,
+    /// The same checksum of the command as a lease shows it, if secrets are masked there. Versions
+    /// before 0.3.0 drop it.
+    #[serde(rename = "shown", skip_serializing_if = "Option::is_none")]
+    pub shown_id: Option<u32>,
     /// The beginning of the command.
     pub command: String,
     /// The host's name, without its domain.

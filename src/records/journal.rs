@@ -324,6 +324,7 @@ mod tests {
     fn largest_journal_keeps_its_latest_due_time_and_its_misses() {
         let job = || JobIdentity {
             id: u32::MAX,
+            shown_id: Some(u32::MAX),
             command: "\"".repeat(57),
             host: "h".repeat(25),
             schema: Some("s".repeat(25)),

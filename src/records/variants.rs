@@ -209,6 +209,7 @@ mod tests {
     fn the_largest_record_keeps_who_has_been_notified() {
         let job = || JobIdentity {
             id: u32::MAX,
+            shown_id: Some(u32::MAX),
             command: "\"".repeat(57),
             host: "h".repeat(25),
             schema: Some("s".repeat(25)),

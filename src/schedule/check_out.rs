@@ -47,14 +47,23 @@ pub(crate) fn record_run_end(rows: &mut Rows, entry: &Entry, start: &ScheduledSt
     coverage.write(rows, now);
 }
 
-/// Records the end of a run that has no due time. A success makes up for the last due time, but
-/// not for those before it.
+/// Records the end of a run that has no due time. A success of the job's own command makes up for the
+/// last due time, but not for those before it.
 pub(crate) fn record_unscheduled_run_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let is_unscheduled_success = entry.succeeded() && entry.every.is_none();
-    // Count the missed due times now, before `note_end` overwrites the previous success.
     if is_unscheduled_success && let Some(mut before) = ScheduleState::from_rows(rows, now) {
         before.exclude_interrupted_run_from_maintenance(&rules::holders(rows, now));
 
+        // A long job may share its lock with a short one that is scheduled.
+        let mut coverage = before.coverage.clone();
+        coverage.set_long_run(before.long_run_after(entry));
+        coverage.write(rows, now);
+
+        if !before.job.is_own_command(&entry.claimant) {
+            return;
+        }
+
+        // Count the missed due times now, before `note_end` overwrites the previous success.
         let began = before.job.now - entry.held;
         let start = ScheduledStart::starting_at(before.job.every(), began.taken_as_host_time());
         JobRecords::update(rows, now, |records| {
@@ -67,11 +76,6 @@ pub(crate) fn record_unscheduled_run_end(rows: &mut Rows, entry: &Entry, now: No
                 records.due_record_or_add(&start).mark_done();
             }
         });
-
-        // A long job may share its lock with a short one that is scheduled.
-        let mut coverage = before.coverage.clone();
-        coverage.set_long_run(before.long_run_after(entry));
-        coverage.write(rows, now);
     }
 
     records::note_end(rows, entry, now);
@@ -376,6 +380,17 @@ mod tests {
         trial.trigger = Trigger::Terminal;
         key.check_out(&lease(3, 1), 0, &trial, 101);
         assert!(is_open(&key, 120));
+    }
+
+    #[test]
+    fn another_commands_success_leaves_a_failed_due_time_open() {
+        let mut key = TestKey::default();
+        key.run(&hourly(60), 3);
+        let mut other = lease(2, 1);
+        other.claimant.command = "clean-disk".into();
+        record_unscheduled_run_end(&mut key.rows, &exited(&other, 0), now(70));
+        assert!(is_open(&key, 71));
+        assert!(key.state(71).job.failed_at().is_some());
     }
 
     #[test]

@@ -19,10 +19,12 @@ impl JobIdentity {
     /// `command` is the same as for [`Origin::new`]. Only its checksum is kept.
     pub(crate) fn new(who: &Claimant, command: &str, schema: Option<&str>) -> Self {
         let schema = non_default_schema(schema);
-        let constant = without_host_and_long_numbers(&fit_to_column(command), &who.host)
-            + schema.unwrap_or_default();
+        let id = job_id(command, &who.host, schema);
+        let shown_id = job_id(&who.command, &who.host, schema);
+        let has_masks = who.command.contains("***");
         Self {
-            id: crc32fast::hash(constant.as_bytes()),
+            id,
+            shown_id: Some(shown_id).filter(|shown_id| has_masks || *shown_id != id),
             command: shortened(&who.command, COMMAND_MAX),
             host: short_host(&who.host),
             schema: schema.map(|name| shortened(name, NAME_MAX)),
@@ -30,12 +32,15 @@ impl JobIdentity {
     }
 
     pub(super) fn is_command_of(&self, who: &Claimant) -> bool {
-        Self::new(who, &who.command, self.schema.as_deref()).id == self.id
-            || self.matches_masked_command(who)
+        let id = job_id(&who.command, &who.host, self.schema.as_deref());
+        match self.shown_id {
+            Some(shown_id) => id == self.id || id == shown_id,
+            None => id == self.id || self.matches_masked_command(who),
+        }
     }
 
     /// The id covers the secrets that the frozen rules miss, such as the value of a variable. A
-    /// stored command lacks them, so all that can be compared is the text around its masks.
+    /// stored command lacks them, so without `shown_id` all that can be compared is the text around its masks.
     fn matches_masked_command(&self, who: &Claimant) -> bool {
         let other = without_host_and_long_numbers(&who.command, &who.host);
         let Some((before_mask, _)) = other.split_once("***") else {
@@ -69,6 +74,12 @@ impl Origin {
             program: digest(&[program(command), schema]),
         }
     }
+}
+
+fn job_id(command: &str, host: &str, schema: Option<&str>) -> u32 {
+    let constant =
+        without_host_and_long_numbers(&fit_to_column(command), host) + schema.unwrap_or_default();
+    crc32fast::hash(constant.as_bytes())
 }
 
 fn digest(parts: &[&str]) -> u32 {
@@ -180,6 +191,16 @@ mod tests {
             id("db", "sync --as db")
         );
         assert_eq!(id("a", "backup"), id("b", "backup"));
+    }
+
+    #[test]
+    fn a_command_is_recognized_although_its_lease_masks_more_than_its_id_does() {
+        let command = |secret| format!("{} --pin {secret}", "/opt/jobs/sync".repeat(5));
+        let who = Claimant {
+            command: command("***"),
+            ..Claimant::default()
+        };
+        assert!(JobIdentity::new(&who, &command("abc"), None).is_command_of(&who));
     }
 
     #[test]

@@ -14,7 +14,6 @@
 //! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
-//! | `other_commands.rs` | nothing: it finds the due times for which only another command has succeeded |
 //! | `replaced_times.rs` | nothing: it finds the failed due times of a line that a declaration has replaced |
 //! | `hangs.rs` | which invocation has reported a run that hangs, or one that was abandoned |
 //! | `identity.rs` | the digests of an invocation's command and host |
@@ -37,7 +36,6 @@ mod identity;
 mod long_runs;
 mod maintenance;
 mod missed;
-mod other_commands;
 mod replaced_times;
 mod resolve;
 mod state;

@@ -241,13 +241,6 @@ impl Host {
         if let Some(keys) = round.keys_to_read_after_outage(&overview)? {
             read_runs(&mut self.session, &keys, Purpose::Diagnosis, &mut overview)?;
         }
-        for (key, query) in stored.histories_to_read(&overview) {
-            if let Some(past) = overview.pasts.get_mut(&key) {
-                past.since_scheduled_success = self
-                    .session
-                    .ask_if_permitted(|store| store.history(&query))?;
-            }
-        }
 
         let mut in_use = Vec::new();
         if overview.end_of_general_block().is_some() {

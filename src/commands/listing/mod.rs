@@ -14,7 +14,7 @@ pub(super) use self::reader::{
     read_overview, read_overview_with_output, read_overview_without_history,
 };
 pub(super) use self::rows::{for_each_page, for_each_row, schedules, waiters};
-pub(super) use self::runs::{last_success, read_runs};
+pub(super) use self::runs::{is_by_other_command, last_success, read_runs};
 pub(super) use self::similar_keys::{
     did_you_mean, find_similar_key, is_unknown, suggestion_if_unknown,
 };

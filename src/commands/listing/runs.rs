@@ -10,7 +10,7 @@ use super::former_keys;
 use crate::commands::session::{Session, last_grant_token, skip_counter_lookback};
 use crate::health::{Overview, Past, RUNS_JUDGED};
 use crate::lock::{self, Cause, Ends, Entry, Grant, Key, Query, Skips};
-use crate::schedule::LONG_RUN_REMEMBERED;
+use crate::schedule::{LONG_RUN_REMEMBERED, ScheduleState};
 use crate::store::HostMatch;
 use crate::store::{Backend, Recent, RunContext, Span, StoreError};
 
@@ -21,7 +21,7 @@ const COUNTERS_PER_READ: u32 = 10_000;
 /// How long after its record in the schedule a success may reach the history, with the release.
 const LATE_RELEASE: Duration = Duration::from_secs(3600);
 
-/// Adds the runs of every key that passes the filter. Most keys are neither busy nor overdue, and
+/// Adds the runs of every key that passes the filter. Most keys are neither busy nor in trouble, and
 /// for those one entry is enough if it is a success.
 pub(super) fn read_runs_of_all_keys(
     session: &mut Session,
@@ -32,7 +32,7 @@ pub(super) fn read_runs_of_all_keys(
         .keys()
         .into_iter()
         .cloned()
-        .partition(|key| is_busy_or_overdue(overview, key));
+        .partition(|key| is_busy_or_in_trouble(overview, key));
     read_runs(session, &urgent, filter.purpose, overview)?;
 
     let mut former = former_keys::find(session, filter.former_keys)?;
@@ -69,15 +69,25 @@ fn show_progress(session: &mut Session, what: &str, batch: usize, total: usize) 
     session.show_progress(&format!("read the {what} of {done} of {total} keys"));
 }
 
-fn is_busy_or_overdue(overview: &Overview, key: &Key) -> bool {
+fn is_busy_or_in_trouble(overview: &Overview, key: &Key) -> bool {
     let is_busy = overview
         .rows_of(key)
         .iter()
         .any(|row| row.state.takes_slot());
-    is_busy
-        || overview
-            .schedule_of(key)
-            .is_some_and(|state| state.job.is_overdue())
+    is_busy || job_in_trouble(overview, key).is_some()
+}
+
+fn job_in_trouble<'a>(overview: &'a Overview, key: &Key) -> Option<&'a ScheduleState> {
+    overview
+        .schedule_of(key)
+        .filter(|state| state.job.needs_resolving(overview.rows_of(key)))
+}
+
+/// Returns whether an entry is a run of another command under the key of a scheduled job.
+pub(in crate::commands) fn is_by_other_command(overview: &Overview, entry: &Entry) -> bool {
+    overview
+        .schedule_of(&entry.grant.key)
+        .is_some_and(|state| state.job.is_later_run_of_other_command(entry))
 }
 
 /// Adds the last runs and the skips of each key.
@@ -90,7 +100,7 @@ pub(in crate::commands) fn read_runs(
     let total = keys.len();
     for (batch, keys) in keys.chunks(KEYS_PER_BATCH as usize).enumerate() {
         show_progress(session, "recent runs", batch, total);
-        let recent = session.ask_if_permitted(|store| {
+        let mut recent = session.ask_if_permitted(|store| {
             let successes_in = |key: &Key| {
                 if purpose == Purpose::Diagnosis && overview.facts(key).is_only_a_service() {
                     return None;
@@ -102,16 +112,32 @@ pub(in crate::commands) fn read_runs(
                 store.last_entries(&searches, ends, RUNS_JUDGED)
             })
         })?;
+        read_skips(session, keys, &recent, overview)?;
+
+        for (key, runs) in &mut recent {
+            remove_runs_that_hide_trouble(runs, key, overview);
+        }
         let contexts = read_contexts(session, &recent, overview)?;
         for (key, runs) in &recent {
-            let past = Past::with_contexts(&runs.entries, &runs.successes, &contexts);
+            let past = Past {
+                refused_at: overview.facts(key).past.refused_at,
+                ..Past::with_contexts(&runs.entries, &runs.successes, &contexts)
+            };
             overview.pasts.insert(key.clone(), past);
             read_older_runs_before_reporting_stuck(session, key, overview)?;
         }
-
-        read_skips(session, keys, &recent, overview)?;
     }
     Ok(())
+}
+
+/// A job in trouble is judged by its own runs. If somebody cleans the disk under the key of a failed
+/// backup, the backup is still the run to show and to repeat.
+fn remove_runs_that_hide_trouble(runs: &mut Recent, key: &Key, overview: &Overview) {
+    if job_in_trouble(overview, key).is_some() {
+        let is_own = |entry: &Entry| !is_by_other_command(overview, entry);
+        runs.entries.retain(is_own);
+        runs.successes.retain(is_own);
+    }
 }
 
 /// Returns the part of a key's history that has the successes its schedule knows of, and those from
@@ -161,23 +187,34 @@ fn extend_spans_by_next_runs(
     Ok(spans.into_iter().collect())
 }
 
-/// Returns a key's last success, without reading the failures of a scheduled job since then.
+/// Returns a key's last success, without reading the failures of a scheduled job since then. Another
+/// command's success does not count for such a job.
 pub(in crate::commands) fn last_success(
     store: &mut dyn Backend,
     key: &Key,
     overview: &Overview,
 ) -> Result<Option<Entry>, StoreError> {
     // A run may have ended since the schedule was read.
-    let last = store.history(&Query::last(key, Ends::All))?.pop();
-    if last.as_ref().is_none_or(Entry::succeeded) {
-        return Ok(last);
+    let Some(last) = store.history(&Query::last(key, Ends::All))?.pop() else {
+        return Ok(None);
+    };
+    if last.succeeded() && !is_by_other_command(overview, &last) {
+        return Ok(Some(last));
     }
 
-    let searches = extend_spans_by_next_runs(
+    let mut searches = extend_spans_by_next_runs(
         store,
         &[(key.clone(), history_span_with_successes(overview, key))],
     )?;
-    Ok(store.last_entries(&searches, Ends::Succeeded, 1)?.pop())
+    loop {
+        match store.last_entries(&searches, Ends::Succeeded, 1)?.pop() {
+            Some(other) if is_by_other_command(overview, &other) => {
+                let to = other.ended_at.unwrap_or(0) - 1;
+                searches = vec![(key.clone(), Span { to, ..Span::ALL })];
+            }
+            own => return Ok(own),
+        }
+    }
 }
 
 /// Adds how many starts of each key were skipped in a row, and when one was last refused.

@@ -6,6 +6,7 @@ mod epilogue;
 mod full_history;
 mod mail;
 mod observer;
+mod other_command;
 mod outage;
 mod result;
 mod runner;
@@ -118,7 +119,13 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     match obtained.answer {
         Ok(granted) => {
             spec.adopt_granted_ttl(args, granted.ttl);
-            Runner::new(&spec, setup, granted, waited, settings).run_job(mail)
+            let who = setup.claimant.clone();
+            let exit = Runner::new(&spec, setup, granted, waited, settings).run_job(mail)?;
+            if exit == Exit::SUCCESS && !spec.is_scheduled() && output::is_interactive() {
+                // The run is over, so a store that can't be read now changes nothing.
+                other_command::warn_if_job_needs_resolving(session, &claim.key, &who).ok();
+            }
+            Ok(exit)
         }
         Err(refusal) => {
             setup.guard.dismiss();

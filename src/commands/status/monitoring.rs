@@ -80,16 +80,23 @@ fn last_success(
 ) -> Result<SuccessAge, Error> {
     let mut query = Query::last(key, Ends::Succeeded);
     query.since = Some(max_age);
-    if let Some(run) = session.ask(|store| store.history(&query))?.first() {
+    if let Some(run) = session.ask(|store| store.history(&query))?.first()
+        && !listing::is_by_other_command(overview, run)
+    {
         return Ok(SuccessAge::Recent(run.end_time()));
     }
 
-    Ok(
-        match session.ask(|store| listing::last_success(store, key, overview))? {
-            Some(run) => SuccessAge::OlderThan(max_age, run.end_time()),
-            None => SuccessAge::Never,
-        },
-    )
+    let Some(run) = session.ask(|store| listing::last_success(store, key, overview))? else {
+        return Ok(SuccessAge::Never);
+    };
+    let is_recent = overview
+        .schedule_of(key)
+        .is_some_and(|state| run.end_time() >= Some(state.job.now - max_age));
+    Ok(if is_recent {
+        SuccessAge::Recent(run.end_time())
+    } else {
+        SuccessAge::OlderThan(max_age, run.end_time())
+    })
 }
 
 /// Describes what keeps a job from running, if anything does.

@@ -88,6 +88,7 @@ fn assert_journal(columns: Columns<'_>, journal: Journal) {
 fn job(id: u32, command: &str, host: &str) -> JobIdentity {
     JobIdentity {
         id,
+        shown_id: None,
         command: command.into(),
         host: host.into(),
         schema: None,

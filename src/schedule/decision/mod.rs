@@ -16,6 +16,7 @@
 //! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
 //! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
 //! | `progress.rs` | whether a run is in progress, and takes its usual time |
+//! | `other_commands.rs` | whether a run without `--every` is the job's own |
 //! | `due_records.rs`, `last_success.rs` | which records belong to an invocation; the part that every version has |
 //! | `due.rs`, `calendar.rs` | which due time an invocation belongs to, and how long it waits |
 //! | `start.rs` | what else an invocation consists of: its trigger, its options, its identity, and what it learns |
@@ -31,6 +32,7 @@ pub(super) mod due;
 mod due_records;
 pub(super) mod job;
 pub(crate) mod last_success;
+mod other_commands;
 pub(super) mod overdue;
 pub(super) mod preference;
 pub(super) mod progress;

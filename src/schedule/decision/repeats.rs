@@ -7,6 +7,8 @@ use crate::lock::Holder;
 use crate::records::journal::{DueRecord, Missed};
 use crate::records::{RecordedRunState, Run};
 
+const UNKNOWN_HOST: &str = "another host";
+
 impl ScheduledJob {
     /// Returns the last run if it was interrupted: its job began, has no result, and is not
     /// running. `holders` must come from the same read as the records. An invocation that holds the
@@ -67,9 +69,9 @@ impl ScheduledJob {
         last_run.is_some_and(|run| run.token > self.records.last_ended_token())
     }
 
-    /// Returns the host on which another invocation has begun the job for this due time, if one
-    /// has.
-    pub(in crate::schedule) fn host_of_earlier_run(
+    /// Returns the host on which another invocation has begun the job for this due time, if either
+    /// of the two has `--at-most-once`. A deployment may have left one host without the option.
+    pub(in crate::schedule) fn host_of_run_not_to_repeat(
         &self,
         start: &ScheduledStart,
     ) -> Option<String> {
@@ -81,6 +83,13 @@ impl ScheduledJob {
         if let Some(run) = only_run {
             let is_own = run.start == start.identity.id;
             return if is_own { None } else { Some(run.host.clone()) };
+        }
+
+        if self.records.was_begun_ahead_of_time(start.due_at) {
+            return Some(UNKNOWN_HOST.to_owned());
+        }
+        if !start.policy.at_most_once {
+            return None;
         }
 
         // The run may have come from a line without `--at-most-once`.
@@ -95,9 +104,8 @@ impl ScheduledJob {
             .tries_for_due_time(start)
             .is_some_and(|tried| tried.failures > 0);
         let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
-        let was_early = self.records.was_begun_ahead_of_time(start.due_at);
-        if has_failed || was_interrupted || was_early {
-            return Some("another host".to_owned());
+        if has_failed || was_interrupted {
+            return Some(UNKNOWN_HOST.to_owned());
         }
         None
     }
@@ -129,7 +137,9 @@ impl ScheduledJob {
     /// check-in would find.
     fn last_run_of_others(&self, start: &ScheduledStart) -> Option<Run> {
         let run = self.records.run_for(start)?;
-        let is_own = run.started == start.started && run.job == start.identity.job;
+        let job = &start.identity.job;
+        let is_own =
+            run.started == start.started && run.job.id == job.id && run.job.host == job.host;
         if is_own { None } else { Some(run) }
     }
 }

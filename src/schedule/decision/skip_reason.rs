@@ -30,7 +30,7 @@ pub(crate) enum SkipReason {
     Overrun,
     /// This many runs have failed, and no more are allowed.
     OutOfTries(u16),
-    /// With `--at-most-once`: the job has already been started for this due time.
+    /// The job has already been started for this due time, and that run or this one has `--at-most-once`.
     #[non_exhaustive]
     AlreadyStarted {
         /// The host that started it.
@@ -105,9 +105,8 @@ impl ScheduledJob {
             return None;
         }
 
-        if start.policy.at_most_once
-            && start.trigger != Trigger::Forced
-            && let Some(host) = self.host_of_earlier_run(start)
+        if start.trigger != Trigger::Forced
+            && let Some(host) = self.host_of_run_not_to_repeat(start)
         {
             return Some(SkipReason::AlreadyStarted { host });
         }
@@ -126,7 +125,12 @@ impl ScheduledJob {
     ) -> Option<SkipReason> {
         let done_row = rows
             .iter()
-            .find(|row| row.state == State::Done && self.done_row_covers(start, row, waited));
+            .filter(|row| row.state == State::Done)
+            // Another command leaves such a row too if it has `--once-per`.
+            .filter(|row| {
+                self.is_own_command(&row.claimant) || self.is_lease_of_job(row, Some(start))
+            })
+            .find(|row| self.done_row_covers(start, row, waited));
 
         let next_in = match start.every {
             Every::Interval(interval) => match done_row {

@@ -22,6 +22,7 @@ on_every_fleet!(
     a_second_interruption_uses_up_a_try,
     a_second_start_is_reported_once,
     an_interrupted_only_run_is_critical,
+    an_entry_without_at_most_once_does_not_restart_a_run_that_had_it,
 );
 
 on_fleets_with_one_clock!(
@@ -550,4 +551,18 @@ fn a_job_that_outlasts_a_signal_is_killed_with_the_name_of_that_signal() {
     );
     run.signal(SIGHUP);
     run.wait().signal(SIGKILL).one_line(&["after SIGHUP"]);
+}
+
+fn an_entry_without_at_most_once_does_not_restart_a_run_that_had_it(fleet: &Fleet) {
+    let every = due_half_a_day_ago();
+    let stale = format!("{every} --tries 2");
+    let current = format!("{every} --at-most-once");
+    stop(running(fleet, &current, ENDLESS), SIGTERM);
+
+    let refused = fleet.cron(&stale, "echo ran").wait().code(75).stdout("");
+    assert!(
+        refused.stderr_text().contains("--at-most-once"),
+        "{refused:?}"
+    );
+    assert!(fleet.runs(&format!("{stale} --trigger manual")));
 }

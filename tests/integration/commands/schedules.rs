@@ -15,7 +15,7 @@ use crate::support::wait;
 on_every_fleet!(
     each_due_time_has_one_run,
     manual_run_keeps_scheduled_run,
-    any_success_ends_the_alarm,
+    a_success_of_the_job_ends_the_alarm_with_or_without_every,
     statuses_and_tries_limit_the_runs,
     the_run_follows_a_dead_host_and_a_block,
     timing_slow_nothing_piles_up_behind_a_long_run,
@@ -34,7 +34,7 @@ macro_rules! on_a_distant_server {
 on_a_distant_server!(
     each_due_time_has_one_run,
     manual_run_keeps_scheduled_run,
-    any_success_ends_the_alarm,
+    a_success_of_the_job_ends_the_alarm_with_or_without_every,
     statuses_and_tries_limit_the_runs,
     the_run_follows_a_dead_host_and_a_block,
     timing_slow_nothing_piles_up_behind_a_long_run,
@@ -97,12 +97,17 @@ fn manual_run_keeps_scheduled_run(fleet: &Fleet) {
     );
 }
 
-fn any_success_ends_the_alarm(fleet: &Fleet) {
+fn a_success_of_the_job_ends_the_alarm_with_or_without_every(fleet: &Fleet) {
     // By the servers' real clocks, it was due about twelve hours ago.
     let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
     let every = format!("--every 'CRON_TZ=UTC 0 {hour} * * *' --tries 2");
+    let job = |options: &str, status: i32| {
+        let line =
+            format!("env STATUS={status} dblock run --key $K {options} -- sh -c 'exit $STATUS'");
+        fleet.shell(&line).run().code(status).quiet();
+    };
     for repair in ["", &every] {
-        fleet.cron(&every, "exit 3").wait().code(3).quiet();
+        job(&every, 3);
         let alarm = fleet.dblock("status --check --quiet $K").code(2);
         assert!(
             ["FAILING, the last run failed at ", "(exit 3)"]
@@ -110,7 +115,7 @@ fn any_success_ends_the_alarm(fleet: &Fleet) {
                 .all(|part| alarm.text().contains(part)),
             "{alarm:?}"
         );
-        assert!(fleet.runs(repair));
+        job(repair, 0);
         fleet.dblock("status --check --quiet $K").code(0).stdout("");
         let rows = fleet.dblock("status --json $K").json();
         let due = rows

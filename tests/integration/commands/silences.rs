@@ -1,9 +1,11 @@
 //! Lost runs that a mismatch, a long run or another command could hide.
 
-use crate::support::fleet::{Change, Fleet, NIGHTLY, on_fleets_with_one_clock};
-use crate::support::host_names::may_name_hosts;
+use crate::support::fleet::{
+    Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet, on_fleets_with_one_clock,
+};
 
 on_fleets_with_one_clock!(another_command_hides_no_lost_night);
+on_every_fleet!(only_the_jobs_own_command_clears_its_failure);
 
 #[track_caller]
 fn assert_sends(fleet: &Fleet, beginning: &str) {
@@ -59,20 +61,56 @@ fn another_command_hides_no_lost_night(fleet: &Fleet) {
     assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
     clean_up("01-04 02:30");
     assert_silent(fleet.at("01-04 03:05"));
-    for day in ["01-05 02:30", "01-06 02:30"] {
-        clean_up(day);
-        assert_silent(fleet);
-        fleet.at(&day.replace("02:30", "03:05"));
-        assert_sends(
-            fleet,
-            "missed warning MISSED: the job itself had no successful run at 02:00",
-        );
-        fleet.dblock("status --check").code(0);
-    }
+
+    clean_up("01-05 02:30");
+    assert_silent(fleet);
+    assert_sends(fleet.at("01-05 03:05"), "trouble critical NOT TRIED");
+    clean_up("01-05 03:30");
+    assert_silent(fleet);
+    fleet.dblock("status --check").code(2);
+    fleet.dblock("status --check --max-age 12h $K").code(2);
+    fleet.dblock("status --check --max-age 36h $K").code(0);
+
     // A rerun by hand has the job's own command.
-    assert!(fleet.at("01-07 02:20").runs(""));
-    clean_up("01-07 02:30");
-    assert_silent(fleet.at("01-07 03:05"));
+    assert!(fleet.at("01-05 04:00").runs(""));
+    assert_sends(fleet, "recovered");
+}
+
+fn only_the_jobs_own_command_clears_its_failure(fleet: &Fleet) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let room = directory.path().join("room");
+    let backup = format!("test -e {} || exit 3", room.display());
+    fleet.cron(&due_half_a_day_ago(), &backup).wait().code(3);
+    assert_sends(fleet, "trouble critical FAILING");
+
+    for (clean_up, status) in [("false", 1), ("true", 0)] {
+        let other = fleet.dblock(&format!("run --key $K -- {clean_up}"));
+        other.code(status).quiet();
+        assert_silent(fleet);
+        let alarm = fleet.dblock("status --check --match $K").code(2);
+        assert!(alarm.text().contains("(exit 3)"), "{alarm:?}");
+    }
+
+    std::fs::write(room, "").expect("a file");
+    fleet.cron("", &backup).wait().code(0).quiet();
+    assert_sends(fleet, "recovered");
+}
+
+#[test]
+fn a_terminal_is_told_to_resolve_a_job_that_another_command_has_left_in_trouble() {
+    let fleet = Fleet::embedded();
+    fleet
+        .at("01-04 02:00")
+        .cron(NIGHTLY, "exit 3")
+        .wait()
+        .code(3);
+    let said = fleet.at("01-04 09:00").typed("");
+    let advice = format!("resolve {} --reason TEXT", fleet.key);
+    assert!(said.contains(&advice), "{said}");
+
+    fleet.dblock(&advice).code(0);
+    fleet.dblock("status --check").code(0);
+    assert_eq!(fleet.typed(""), "ran");
 }
 
 #[test]
@@ -94,29 +132,4 @@ fn a_job_that_outgrows_its_hour_warns_once_a_week() {
     assert_eq!(warnings_after("01-04 03:00", "01-04 04:35"), 1);
     assert_eq!(warnings_after("01-04 05:00", "01-04 06:35"), 0);
     assert_eq!(warnings_after("01-11 03:00", "01-11 04:35"), 1);
-}
-
-#[test]
-fn another_command_is_reported_once_although_an_earlier_version_removes_the_record() {
-    if !may_name_hosts() {
-        return;
-    }
-
-    let fleet = Fleet::embedded();
-    assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
-    fleet
-        .at("01-05 06:30")
-        .dblock("run --key $K -- true")
-        .code(0);
-    let messages = || Change::all_in(fleet.alert_on("web-1"));
-    assert!(
-        messages()[0][0]
-            .summary
-            .contains("the job itself had no successful run")
-    );
-    // An earlier version removes the warning from the ledger.
-    fleet
-        .store
-        .query("DELETE FROM dblock_lock WHERE lock_key LIKE 'dblock-alert-%'");
-    assert!(messages().is_empty());
 }

@@ -65,24 +65,21 @@ fn has_try_left(truth: &Truth<'_>, due: i64, now: i64) -> bool {
     }
 }
 
-/// docs/reference/alert.md#due-times-without-a-run: a due time is `missed` too if only a long run or another
-/// command has covered it.
+/// docs/reference/alert.md#due-times-without-a-run: a due time is `missed` too if only a long run has
+/// covered it.
 fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static str> {
     let job = truth.job;
     let covering = Vec::from_iter(truth.runs.iter().filter(|run| truth.covers(run, due)));
     let [run] = covering[..] else { return None };
     let length = run.life.end - run.life.start;
-    let (kind, quiet_time, visible) = if run.by == Starter::OtherCommand {
-        let from = run.life.end.max(due.at + due.grace + job.length + MINUTE);
-        let is_comparable = truth.scenario.has_history && !job.is_interval;
-        is_comparable.then_some(("another command hides a lost run", DAY, from..due.next))?
-    } else {
-        let is_expected = job.period < HOUR || job.timeout.is_some() || job.grace >= Some(length);
-        let is_skipped = run.life.contains(&due.at) && truth.runs_for(due.at).next().is_none();
-        let from = run.life.end.max(due.next + MINUTE);
-        let visible = from..from + job.period;
-        (is_skipped && !is_expected).then_some(("a long run hides a lost run", 7 * DAY, visible))?
-    };
+    let is_expected = job.period < HOUR || job.timeout.is_some() || job.grace >= Some(length);
+    let is_skipped = run.life.contains(&due.at) && truth.runs_for(due.at).next().is_none();
+    if is_expected || !is_skipped {
+        return None;
+    }
+
+    let from = run.life.end.max(due.next + MINUTE);
+    let visible = from..from + job.period;
     let span = due.at - job.period..visible.end;
     let is_explained = truth.has_maintenance_in(span.clone())
         || truth.has_restore_in(span.clone())
@@ -92,8 +89,9 @@ fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static st
         || truth.resolved_at(due).is_some();
     let has_looked = truth.log.rounds.iter().any(|it| visible.contains(&it.at));
     let mut warnings = truth.notifications.iter().filter(|it| it.event == "missed");
-    let is_sent = warnings.any(|it| (due.at - quiet_time..visible.end).contains(&it.at));
-    (is_known_success(run) && has_looked && !is_explained && !is_sent).then_some(kind)
+    let is_sent = warnings.any(|it| (due.at - 7 * DAY..visible.end).contains(&it.at));
+    (is_known_success(run) && has_looked && !is_explained && !is_sent)
+        .then_some("a long run hides a lost run")
 }
 
 /// docs/reference/alert.md#events: each host reports an outage.

@@ -61,7 +61,20 @@ impl<'a> Truth<'a> {
         self.runs
             .iter()
             .copied()
-            .filter(|run| run.end == SimulatedRunState::Succeeded)
+            .filter(|run| self.is_success_of_job(run))
+    }
+
+    /// docs/reference/run.md#running-a-job-by-hand: another command's success does not count, once the store
+    /// knows the job's own command.
+    fn is_success_of_job(&self, run: &Run) -> bool {
+        let now = run.life.end;
+        let shows_command = |it: &&Run| {
+            it.by != Starter::OtherCommand
+                && it.life.start < now
+                && !self.is_forgotten(it.life.start, now)
+        };
+        let is_other = run.by == Starter::OtherCommand && self.runs.iter().any(shows_command);
+        run.end == SimulatedRunState::Succeeded && !is_other
     }
 
     pub(super) fn last_run_ended_by(&self, at: i64) -> Option<&'a Run> {
@@ -123,12 +136,12 @@ impl<'a> Truth<'a> {
         let may_be_shared =
             self.job.is_interval || is_of_other_line || self.dues.iter().any(is_edited);
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
-        // docs/reference/run.md#overdue-jobs-and-missed-runs: after any success under its key, even without
+        // docs/reference/run.md#overdue-jobs-and-missed-runs: after a success, even without
         // --every, a job is no longer overdue. An interval then counts from the end of that run.
         let is_close = is_near(run.life.start)
             || (!self.job.is_interval && run.due > due.at && is_near(run.due))
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
-        run.end == SimulatedRunState::Succeeded
+        self.is_success_of_job(run)
             && (run.due == due.at || has_ended_in_period || (may_be_shared && is_close))
     }
 

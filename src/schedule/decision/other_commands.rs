@@ -1,0 +1,32 @@
+//! Tells a job's own runs from other commands that take its key without `--every`, for example to
+//! avoid overlapping with it. Only the job's own success may end its trouble.
+
+use super::job::ScheduledJob;
+use crate::lock::{Claimant, Entry};
+
+impl ScheduledJob {
+    /// Returns whether a run without `--every` has the job's command, which is that of the last run
+    /// with `--every`. Until there has been one, any command may be the job's.
+    pub(crate) fn is_own_command(&self, who: &Claimant) -> bool {
+        let last_run = self.records.last_run();
+        last_run.is_none_or(|run| run.job.is_command_of(who))
+    }
+
+    /// Returns whether an entry of the history is a run of another command that came after the job's
+    /// own runs. An earlier entry may be the job's, from before its command was edited.
+    pub(crate) fn is_later_run_of_other_command(&self, entry: &Entry) -> bool {
+        // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
+        let may_be_job =
+            entry.grant.owner.predates_grace_option() || self.is_own_command(&entry.claimant);
+        if may_be_job || entry.is_by_operator() {
+            return false;
+        }
+
+        if entry.succeeded() {
+            entry.grant_time() >= Some(self.done_or_created_at())
+        } else {
+            let last_run = self.records.last_run();
+            last_run.is_some_and(|run| entry.grant.token > run.token)
+        }
+    }
+}
