@@ -245,9 +245,10 @@ impl Refused {
         let reason = output::explain_skip(key, start, skip_reason, rows);
         let mut busy = Self::busy(claim, reason, rows.first());
         let (kind, exit) = match skip_reason {
-            SkipReason::Done { .. } | SkipReason::Running | SkipReason::Resolved { .. } => {
-                (RefusalKind::Served, Exit::SUCCESS)
-            }
+            SkipReason::Done { .. }
+            | SkipReason::Running
+            | SkipReason::Resolved { .. }
+            | SkipReason::Retired => (RefusalKind::Served, Exit::SUCCESS),
             SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
             SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
             SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {

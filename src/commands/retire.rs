@@ -29,7 +29,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         .is_empty();
     let declared = session.ask_if_permitted(|store| store.declarations(Some(key)))?;
 
-    session.write_and_confirm(|store, _| store.amend(key, Repeats::prune_for_retirement))?;
+    session.write_and_confirm(|store, _| store.amend(key, Repeats::note_retirement))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known =
         session.write_and_confirm(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
@@ -139,8 +139,8 @@ fn advise_of_run_in_progress(session: &mut Session, key: &Key, declared: &Declar
         )
     } else {
         format!(
-            "{host} is still running the job, and its result will be recorded under this key; to \
-             clear that too, retire the key again once the job has finished"
+            "{host} is still running the job; to stop it, run '{}'",
+            output::command_for_key("force-release", key)
         )
     };
     session.console.advise(&advice);

@@ -87,17 +87,6 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 step,
             )
         }
-        Mismatch::TooOften { interval, runs } => {
-            let problem = format!(
-                "it runs more often than every {}: {}",
-                format_duration(*interval),
-                list_times(runs, now)
-            );
-            let step = "make --every match the scheduler, or have the scheduler start the job \
-                less often (dblock only skips runs that start in the first half of the --every \
-                interval)";
-            (problem, MismatchStep::without_grace(step))
-        }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
             let mut step = "if both have to run, give each job its own --key".to_owned();

@@ -22,15 +22,20 @@ pub(crate) fn explain_skip(
     holders: &[Holder],
 ) -> String {
     match skip_reason {
-        SkipReason::Done { host, ago, next_in } => {
+        SkipReason::Done {
+            host,
+            ago,
+            next_in,
+            skipped_for,
+        } => {
             let now = clock::host_time();
             let ended = format_time_with_zone(now - *ago, now);
             let next = match start.every {
                 Every::Calendar(_) => format_time_with_zone(start.next, now),
-                Every::Interval(interval) => format!(
+                Every::Interval(_) => format!(
                     "{} (but will run if started after {})",
                     format_time_from_now(*next_in),
-                    format_time_from_now(next_in.saturating_sub(interval / 2))
+                    format_time_from_now(*skipped_for)
                 ),
             };
             format!(
@@ -59,6 +64,9 @@ pub(crate) fn explain_skip(
             let why =
                 "the run would start later than --wait allows; add --trigger manual to run it now";
             explain_not_run(key, start, why)
+        }
+        SkipReason::Retired => {
+            format!("this run was skipped because \"{key}\" was retired while it was waiting")
         }
         SkipReason::Resolved { by } => {
             format!(

@@ -11,7 +11,7 @@ use super::repeats::{OverdueEdit, Repeats};
 use super::resolution::Resolution;
 use super::schedule_row::{RESOLVED, ScheduleRow};
 use crate::lock::rules::Rows;
-use crate::lock::{Now, Token, to_millis};
+use crate::lock::{Now, SCHEDULE_SLOT, Token, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The placeholder for the crontab's checksum if a job is known from an invocation, and not from a
@@ -33,6 +33,8 @@ pub(crate) struct JobRecords {
     /// What a person has resolved since the last success. Like a success, a resolution marks a due
     /// time as done.
     pub resolution: Option<Resolution>,
+    /// Whether the key has a schedule in the store. If not, these records are only about to be written.
+    pub is_stored: bool,
     pub(super) note: ScheduleNote,
     pub(super) journal: Journal,
     pub(super) repeats: Repeats,
@@ -65,6 +67,7 @@ impl JobRecords {
             last_success,
             success_token: row.token(),
             resolution,
+            is_stored: rows.contains_key(&SCHEDULE_SLOT),
             note: row.note(),
             journal: Journal::read(rows),
             repeats: Repeats::read(rows),
@@ -175,9 +178,9 @@ impl JobRecords {
         [in_note, self.journal.last_due]
     }
 
-    /// Returns the due time of the last success with `--every`.
-    pub(crate) fn last_scheduled_success_due(&self) -> Option<HostTime> {
-        self.journal.last_due
+    /// Returns when the job was last retired, even if it has been declared again since.
+    pub(crate) fn last_retirement(&self) -> Option<StoreTime> {
+        self.repeats.retired
     }
 
     /// Returns the `--grace` of the last run or declaration.
@@ -285,7 +288,19 @@ impl JobRecords {
             host: is_only_host.then(|| crc32fast::hash(host.as_bytes())),
             zones,
             edited: self.edited_at(),
+            command: None,
         });
+    }
+
+    /// Returns the id of the declared command, if the job has had no run and its entry shows the command.
+    pub(crate) fn declared_command(&self) -> Option<u32> {
+        self.journal.declared?.command
+    }
+
+    pub(crate) fn set_declared_command(&mut self, id: Option<u32>) {
+        if let Some(declaration) = &mut self.journal.declared {
+            declaration.command = id;
+        }
     }
 
     /// Returns when a declaration has last replaced the job's times or its grace, unless a run has

@@ -76,6 +76,9 @@ pub(super) struct Declaration {
     /// When a declaration has last replaced the times or the grace of a known job. Versions up to 0.2.3 drop it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) edited: Option<StoreTime>,
+    /// The id of its command, until the job has had a run. Versions before 0.3.0 drop it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) command: Option<u32>,
 }
 
 /// What happened at one due time.
@@ -169,8 +172,8 @@ impl DueRecord {
         self.deaths = count;
     }
 
-    /// Returns the last invocations that do not fit `--every`: those that ran nothing, or an early
-    /// run.
+    /// Returns the last invocations that do not fit `--every`: those that ran nothing or, before
+    /// version 0.3.0, an early run.
     pub(crate) fn dropped_starts(&self) -> &[HostTime] {
         &self.dropped
     }
@@ -182,21 +185,6 @@ impl DueRecord {
 
     pub(crate) fn remove_dropped_start(&mut self, started: HostTime) {
         self.dropped.retain(|at| *at != started);
-    }
-
-    /// Lists the run's own invocation as dropped. Earlier versions then find that the invocations
-    /// do not fit `--every`, and so report no recovery.
-    pub(crate) fn mark_as_early_run(&mut self) {
-        self.dropped = vec![self.first_started_at()];
-    }
-
-    pub(crate) fn is_early_run(&self) -> bool {
-        self.done && self.dropped == [self.first_started_at()]
-    }
-
-    /// Returns whether an invocation after the first has run nothing.
-    pub(crate) fn has_skipped_starts(&self) -> bool {
-        self.dropped.iter().any(|at| *at != self.first_started_at())
     }
 }
 

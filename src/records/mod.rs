@@ -50,6 +50,7 @@ pub(crate) use job_records::{JobRecords, mark_gap_notified};
 pub(crate) use ledger::{Ledger, LedgerEntry, SentAs};
 pub use mark::Mark;
 pub(crate) use mark::{Condition, MarkCheck, MarkKind};
+pub(crate) use note::SuccessBegin;
 pub(crate) use origins::{Origin, Origins};
 pub(crate) use repeats::Repeats;
 pub(crate) use resolution::Resolution;

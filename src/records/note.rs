@@ -33,6 +33,26 @@ pub(super) struct ScheduleNote {
     /// The exit status of that run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) exit: Option<u8>,
+    /// How the last success of an interval job began. Versions before 0.3.0 drop it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) began: Option<SuccessBegin>,
+}
+
+/// How a successful run began. It is stored as an array, so that it fits into the note.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(into = "(StoreTime, StoreTime, bool)")]
+pub(crate) struct SuccessBegin {
+    /// When its dblock was started.
+    pub invoked: StoreTime,
+    /// When it got the lock.
+    pub granted: StoreTime,
+    pub is_manual: bool,
+}
+
+impl From<SuccessBegin> for (StoreTime, StoreTime, bool) {
+    fn from(begin: SuccessBegin) -> Self {
+        (begin.invoked, begin.granted, begin.is_manual)
+    }
 }
 
 impl ScheduleNote {
@@ -48,13 +68,15 @@ impl ScheduleNote {
         self.exit = None;
     }
 
-    /// Returns the JSON, without the host if it would not fit into one column.
+    /// Returns the JSON, without `began` and then without the host if it would not fit into one column.
     pub(super) fn into_json(mut self) -> String {
-        let whole = codec::encode(&self);
-        if whole.len() <= TEXT_MAX_CHARS {
-            return whole;
+        let fits = |note: &Self| codec::encode(note).len() <= TEXT_MAX_CHARS;
+        if !fits(&self) {
+            self.began = None;
         }
-        self.on = None;
+        if !fits(&self) {
+            self.on = None;
+        }
         codec::encode(&self)
     }
 }
@@ -63,6 +85,21 @@ impl ScheduleNote {
 mod tests {
     use super::*;
     use crate::system::moment::HostTime;
+
+    #[test]
+    fn the_beginning_of_a_success_is_stored_as_an_array() {
+        let note = ScheduleNote {
+            began: Some(SuccessBegin {
+                invoked: StoreTime::from_unix_millis(1),
+                granted: StoreTime::from_unix_millis(2),
+                is_manual: true,
+            }),
+            ..ScheduleNote::default()
+        };
+        let json = note.clone().into_json();
+        assert!(json.ends_with(r#""began":[1,2,true]}"#), "{json}");
+        assert_eq!(codec::decode::<ScheduleNote>(&json), note);
+    }
 
     #[test]
     fn the_largest_note_fits_into_its_column() {

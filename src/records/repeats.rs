@@ -62,6 +62,10 @@ pub(crate) struct Repeats {
     /// Version 0.2.4 drops it, after which the new times count from the last success.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) edit: Option<OverdueEdit>,
+    /// When the job was last retired. This outlives the schedule, so that an invocation from before
+    /// can tell a removed job from a store that has lost its data. Versions before 0.3.0 drop it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) retired: Option<StoreTime>,
     /// In the order of their due times.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) restarts: Vec<Restart>,
@@ -122,19 +126,15 @@ impl Repeats {
             .unwrap_or_default()
     }
 
-    /// Forgets all but the last invocations under `--at-most-once`, before the job is retired. A
-    /// host may still be waiting for that due time.
-    pub(crate) fn prune_for_retirement(rows: &mut Rows, now: Now) {
-        let begun = Self::read(rows).begun;
-        if begun.is_empty() {
-            rows.remove(&REPEATS_SLOT);
-        } else {
-            let kept = Self {
-                begun,
-                ..Self::default()
-            };
-            kept.write(rows, now);
-        }
+    /// Records that the job is about to be retired, and forgets all else but the last invocations under
+    /// `--at-most-once`. Call this while the key still has its schedule.
+    pub(crate) fn note_retirement(rows: &mut Rows, now: Now) {
+        let kept = Self {
+            begun: Self::read(rows).begun,
+            retired: Some(now.store_time()),
+            ..Self::default()
+        };
+        kept.write(rows, now);
     }
 
     /// Writes the record unless it is stored already. An empty one keeps its row, because a deletion

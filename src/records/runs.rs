@@ -8,6 +8,7 @@ use super::job_identity::JobIdentity;
 use super::job_records::JobRecords;
 use super::journal::RunRecord;
 use super::ledger::Ledger;
+use super::note::SuccessBegin;
 use super::repeats::{BegunRun, Restart};
 use super::stamp::Stamp;
 use crate::lock::rules::Rows;
@@ -136,6 +137,28 @@ impl JobRecords {
         Token(self.note.token)
     }
 
+    /// Returns how the last success with `--every` began. If the run has not recorded that, it is
+    /// estimated from the run's length and its host's clock.
+    pub(crate) fn success_begin(&self) -> Option<SuccessBegin> {
+        if self.note.began.is_some() {
+            return self.note.began;
+        }
+        if self.resolution.is_some() || self.note.failed_at.is_some() {
+            return None;
+        }
+
+        let granted = self.since - self.last_duration()?;
+        Some(SuccessBegin {
+            invoked: self.journal.last_due?.taken_as_store_time().min(granted),
+            granted,
+            is_manual: self.note.attended,
+        })
+    }
+
+    pub(crate) fn set_success_begin(&mut self, begin: Option<SuccessBegin>) {
+        self.note.began = begin;
+    }
+
     /// Returns whether the run with this token is the last that has ended, and a person has started it.
     pub(crate) fn was_manual(&self, token: Token) -> bool {
         self.last_ended_token() == token && self.note.attended
@@ -211,6 +234,7 @@ impl JobRecords {
         if is_ahead_of_time && let Some(clock) = &mut self.journal.clock {
             clock.token = run.token.0;
         }
+        self.set_declared_command(None);
         self.journal.run = Some(RunRecord {
             due: run.due,
             started: run.started,

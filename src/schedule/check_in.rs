@@ -43,9 +43,10 @@ impl CheckIn {
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
         let has_had_its_run =
             is_done || matches!(answer.skip_reason, Some(SkipReason::AlreadyStarted { .. }));
-        // If the job was retired while this invocation waited, recreate the schedule only if the
+        let is_retired = answer.skip_reason == Some(SkipReason::Retired);
+        // If the store has lost the schedule while this invocation waited, recreate it only if the
         // invocation runs the job.
-        if is_unknown_job && !has_had_its_run && is_arriving_or_running {
+        if is_unknown_job && !has_had_its_run && !is_retired && is_arriving_or_running {
             row.clone().write(rows);
             state.job.records.adopt_grace_and_offset(&answer.start);
             if is_turned_away_between_due_times(&answer) {
@@ -289,7 +290,7 @@ mod tests {
             assert!(runs_at_most_once(&mut key, host, due_hour, hour));
         }
 
-        crate::records::Repeats::prune_for_retirement(
+        crate::records::Repeats::note_retirement(
             &mut key.rows,
             crate::schedule::fixtures::now(245),
         );

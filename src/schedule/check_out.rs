@@ -8,19 +8,19 @@ use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
-use crate::records::{self, JobEndCause, JobRecords, Resolution, ScheduleRow};
+use crate::records::{self, JobEndCause, JobRecords, Resolution, ScheduleRow, SuccessBegin};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How long after a declaration a host may still have the old crontab.
 const DEPLOYMENT_WINDOW: Duration = HOUR;
 
 /// Records the end of a scheduled run. A duplicate report, or one that arrives after a later run's,
-/// does not overwrite newer records.
+/// does not overwrite newer records, and a job that was retired during the run stays retired.
 pub(crate) fn record_run_end(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, now: Now) {
     let stored = ScheduleRow::read(rows)
         .unwrap_or_else(|| last_success::new_schedule_row(&entry.grant.key, start, now));
     let mut state = ScheduleState::from_records(&stored, rows, now);
-    if state.job.is_stale_entry(entry, start) {
+    if state.job.was_retired_during(start) || state.job.is_stale_entry(entry, start) {
         return;
     }
 
@@ -125,7 +125,7 @@ impl ScheduledJob {
 
     fn finish_run(&mut self, entry: &Entry, start: &ScheduledStart) {
         // An interruption is stored in the record of the run's beginning. Recreate that record if
-        // `retire` has removed it.
+        // the store has lost it.
         if start.end_cause == JobEndCause::Interrupted && self.records.last_run().is_none() {
             self.begin_run(&mut start.clone(), entry.grant.token);
         }
@@ -143,6 +143,13 @@ impl ScheduledJob {
 
         if entry.succeeded() {
             self.records.due_record_or_add(start).mark_done();
+            let begin = SuccessBegin {
+                invoked: self.invocation_time_of(entry),
+                granted: self.now - entry.held,
+                is_manual: start.trigger.is_manual(),
+            };
+            self.records
+                .set_success_begin(Some(begin).filter(|_| start.is_interval()));
         } else if uses_up_a_try(entry, start) {
             self.records.use_up_try();
         }
@@ -406,14 +413,14 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_is_stopped_after_its_job_was_retired_is_interrupted_too() {
+    fn a_run_that_is_stopped_after_the_store_has_lost_its_records_is_interrupted_too() {
         let (mut key, mut start) = (TestKey::default(), hourly(60));
         key.check_in(
             &start,
             crate::schedule::Stage::Granted(lease(1, 0).grant.token),
             60,
         );
-        crate::records::retire(&mut key.rows);
+        key.rows.clear();
         start.end_cause = JobEndCause::Interrupted;
         key.check_out(&lease(1, 1), 76, &start, 61);
         assert!(key.state(62).job.has_recorded_interruption());

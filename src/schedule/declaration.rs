@@ -40,6 +40,8 @@ pub(crate) struct DeclaredJob {
     pub grace: Option<Duration>,
     /// The value of `--wait`.
     pub latest_start: Option<Duration>,
+    /// The id of the command, unless only the shell can tell what that will be.
+    pub command: Option<u32>,
 }
 
 impl DeclaredJob {
@@ -168,6 +170,9 @@ pub(crate) fn declare(
         job.zones_checksum(),
         since,
     );
+    if records.last_run().is_none() {
+        records.set_declared_command(job.command);
+    }
     if is_edit {
         records.record_schedule_edit(now.store_time());
     }
@@ -223,6 +228,7 @@ mod tests {
             names_zone: false,
             grace: None,
             latest_start: None,
+            command: None,
         }
     }
 

@@ -46,6 +46,7 @@ impl Job {
 
     fn declare_every(&mut self, every: Every, grace: Option<Duration>, minute: u32) {
         let job = DeclaredJob {
+            command: None,
             every,
             in_other_zones: Vec::new(),
             names_zone: false,

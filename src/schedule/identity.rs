@@ -31,6 +31,11 @@ impl JobIdentity {
         }
     }
 
+    /// Returns the id that a command has in the default schema.
+    pub(crate) fn id_of(who: &Claimant) -> u32 {
+        job_id(&who.command, &who.host, None)
+    }
+
     pub(super) fn is_command_of(&self, who: &Claimant) -> bool {
         let id = job_id(&who.command, &who.host, self.schema.as_deref());
         match self.shown_id {

@@ -119,7 +119,8 @@ impl ScheduleState {
 
     fn forbids_run(&self) -> bool {
         self.skip_reason().is_some_and(|reason| {
-            reason.is_out_of_tries() || matches!(reason, SkipReason::Resolved { .. })
+            reason.is_out_of_tries()
+                || matches!(reason, SkipReason::Resolved { .. } | SkipReason::Retired)
         })
     }
 

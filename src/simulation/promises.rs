@@ -23,7 +23,7 @@ impl Run {
         let (Some(start), Some(job)) = (&self.wanted.scheduled_start, other.job) else {
             return false;
         };
-        let is_recent = matches!(start.every, Every::Interval(length) if job.started + length / 2 >= self.start);
+        let is_recent = matches!(start.every, Every::Interval(length) if job.started + length * 3 / 4 >= self.start);
         other.round >= self.round || is_recent
     }
 }

@@ -12,6 +12,7 @@ use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
 use crate::lock::rules::Rows;
 use crate::output::command_for_key;
+use crate::records::JobIdentity;
 use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
 
@@ -78,6 +79,10 @@ fn declared_job(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
         names_zone: false,
         grace: job.grace,
         latest_start: job.wait,
+        command: job
+            .command
+            .as_ref()
+            .map(|words| JobIdentity::id_of(&config::claimant(words, None))),
     };
     let (Every::Calendar(calendar), Some(host_zone)) = (&job.every, zones.last()) else {
         return declared;

@@ -1,6 +1,7 @@
 //! The jobs of a crontab that run with `--every`, each with all of its lines.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ffi::OsString;
 use std::time::Duration;
 
 use super::command::random_delay;
@@ -9,6 +10,7 @@ use super::job_line::JobLine;
 use super::launch::Launch;
 use super::locked::LockedCommand;
 use super::redirections::file_for_errors;
+use super::shell::{ShellToken, TokenKind};
 use super::syntax::span_of;
 use super::table::Table;
 use super::times::{self, Times};
@@ -137,6 +139,8 @@ pub(crate) struct ExpectedJob<'a> {
     pub every: Every,
     pub grace: Option<Duration>,
     pub wait: Option<Duration>,
+    /// The words of its command, unless the shell expands some of them.
+    pub command: Option<Vec<OsString>>,
     /// The `CRON_TZ` of its first line, and the `TZ`.
     pub cron_tz: Option<String>,
     pub tz: Option<String>,
@@ -221,6 +225,13 @@ fn count_runs_with_every(command: &str) -> usize {
         .count()
 }
 
+fn literal_words(tokens: &[ShellToken]) -> Option<Vec<OsString>> {
+    if tokens.iter().any(|token| token.kind != TokenKind::Literal) {
+        return None;
+    }
+    Some(tokens.iter().map(|token| (&token.text).into()).collect())
+}
+
 /// Returns `None` if the job's key or schedule is invalid, or known only when cron runs the line.
 fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<ExpectedJob<'a>> {
     let ScheduledLine { job, locked, .. } = lines.first()?;
@@ -236,6 +247,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         every: cli::parse_every(&every).ok()?,
         grace: length_of("grace"),
         wait: length_of("wait"),
+        command: literal_words(locked.command),
         tz: job.zone("TZ").map(str::to_owned),
         cron_tz: job.zone("CRON_TZ").map(str::to_owned),
         keeps_output: locked.option("keep-output").is_some(),

@@ -121,6 +121,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
             }
             "rescheduled" => {
                 let job = DeclaredJob {
+                    command: None,
                     every: Every::Calendar("CRON_TZ=UTC 30 * * * *".parse().expect("a calendar")),
                     in_other_zones: Vec::new(),
                     names_zone: false,

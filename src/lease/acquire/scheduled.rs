@@ -110,6 +110,7 @@ impl Acquisition {
                 // After the pause, this invocation repeats its `Stage::Arriving` check-in.
                 if let Some(waiting) = &mut self.wanted.scheduled_start {
                     waiting.admission.has_arrived = true;
+                    waiting.admission.last_retirement = start.admission.last_retirement;
                 }
                 self.store_contact.note_success();
                 self.check_ins.update_remarks(remarks);

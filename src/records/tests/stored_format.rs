@@ -119,6 +119,7 @@ fn journal_of_a_job_that_was_only_declared() {
             host: None,
             zones: None,
             edited: None,
+            command: None,
         }),
         ..Journal::default()
     };
@@ -235,6 +236,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
             host: None,
             zones: None,
             edited: None,
+            command: None,
         }),
     };
     assert_journal(columns, journal);
@@ -387,6 +389,7 @@ fn notes_of_a_schedule() {
         failed_at: Some(time(1799280300000)),
         on: Some("web-2".into()),
         exit: Some(3),
+        began: None,
     };
     for (text, note) in [
         (before_any_run, ScheduleNote::default()),

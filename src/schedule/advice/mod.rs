@@ -11,7 +11,7 @@
 //! | `observe.rs`, `findings.rs` | which of the others apply to an invocation; which conclusion is the gravest |
 //! | `two_jobs.rs`, `double_start.rs` | two different jobs under one key |
 //! | `suspicion.rs` | commands that may as well be one job |
-//! | `dropped_starts.rs`, `early_runs.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
+//! | `dropped_starts.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
 //! | `repeated_runs.rs` | hosts that disagree about the due times |
 //! | `absent_preferred_host.rs` | a preferred host that does not run the job |
 //! | `last_try.rs` | the invocation that says that no try is left |
@@ -20,7 +20,6 @@
 mod absent_preferred_host;
 mod double_start;
 mod dropped_starts;
-mod early_runs;
 mod evidence;
 mod findings;
 mod last_try;

@@ -49,9 +49,6 @@ impl Observer<'_> {
         if let Some(token) = decision.token_of_new_run(stage) {
             self.observe_run(start, token);
         }
-        if !start.trigger.is_manual() {
-            self.check_for_early_runs(start);
-        }
         remarks
     }
 

@@ -54,11 +54,6 @@ pub(crate) enum Mismatch {
         /// The UTC offset, in seconds, at which all of the invocations would be on time.
         offset: Option<i32>,
     },
-    /// An interval job keeps running much sooner than its interval says.
-    TooOften {
-        interval: Duration,
-        runs: Vec<HostTime>,
-    },
     /// The job that ran, and another one under the same key.
     Jobs(Box<[JobIdentity; 2]>),
     /// A host's clock is ahead of the store's by `skew` milliseconds.

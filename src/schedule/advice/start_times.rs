@@ -34,8 +34,7 @@ impl<'a> Advice<'a> {
     }
 
     fn describe_latest_starts(&self) -> Mismatch {
-        self.early_runs_mismatch()
-            .unwrap_or_else(|| self.describe_starts(self.job.calendar.as_ref()))
+        self.describe_starts(self.job.calendar.as_ref())
     }
 
     /// Returns whether the invocation times are a mismatch. Dropped invocations count as soon as

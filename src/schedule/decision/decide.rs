@@ -84,6 +84,7 @@ pub(in crate::schedule) fn decide(
         start = clock.adjust(start);
     }
     start.admission.last_due = job.last_success_before(&start);
+    job.note_last_retirement(&mut start, call.waited);
 
     // Does the job still have to run? Once the invocation has the lock, no holder can be in its
     // way.
@@ -92,6 +93,11 @@ pub(in crate::schedule) fn decide(
         Stage::Arriving | Stage::Polling | Stage::Refused => holders,
     };
     let skip_reason = job.skip_reason(&start, in_the_way, call.waited);
+    // A stamp reaches only half an interval, but a later invocation that skips belongs to that run too.
+    let is_done = matches!(skip_reason, Some(SkipReason::Done { .. }));
+    if is_done && start.is_interval() && job.records.due_record(&start).is_none() {
+        start.admission.served_by = job.records.last_run().map(|run| run.due);
+    }
     // Even an invocation that skips for now may have to take over from a run that fails.
     let may_be_needed = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
 

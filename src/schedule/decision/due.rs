@@ -45,7 +45,7 @@ pub(in crate::schedule) const MANUAL_RUN_COVERS: Duration = Duration::from_secs(
 #[non_exhaustive]
 pub(crate) enum Every {
     /// Once per interval. Intervals are not aligned, so each invocation is its own due time, and a
-    /// success covers the invocations of the next half interval.
+    /// success covers the invocations of the next half to three quarters of an interval.
     Interval(Duration),
     /// At the times of a cron expression.
     Calendar(Calendar),

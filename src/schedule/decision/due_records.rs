@@ -11,7 +11,8 @@ impl DueRecord {
     /// host with a fast clock does not count for a host whose clock is right.
     fn belongs_to(&self, start: &ScheduledStart) -> bool {
         let is_ahead_of_time = self.skew > 0 && start.admission.skew == 0;
-        start.matches_stamp(self.stamp) && !is_ahead_of_time
+        let has_served = start.admission.served_by == Some(self.stamp.at);
+        has_served || (start.matches_stamp(self.stamp) && !is_ahead_of_time)
     }
 }
 

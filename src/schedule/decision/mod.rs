@@ -14,7 +14,9 @@
 //! | `decide.rs` | how a check-in is answered |
 //! | `job.rs` | the stored facts that the others read |
 //! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
+//! | `interval.rs` | how long a success counts for a job with an interval |
 //! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
+//! | `retirement.rs` | whether the job was retired after the invocation began |
 //! | `progress.rs` | whether a run is in progress, and takes its usual time |
 //! | `other_commands.rs` | whether a run without `--every` is the job's own |
 //! | `due_records.rs`, `last_success.rs` | which records belong to an invocation; the part that every version has |
@@ -30,6 +32,7 @@ pub(super) mod clock;
 pub(super) mod decide;
 pub(super) mod due;
 mod due_records;
+mod interval;
 pub(super) mod job;
 pub(crate) mod last_success;
 mod other_commands;
@@ -37,6 +40,7 @@ pub(super) mod overdue;
 pub(super) mod preference;
 pub(super) mod progress;
 mod repeats;
+mod retirement;
 pub(super) mod skip_reason;
 pub(super) mod start;
 mod ttl;

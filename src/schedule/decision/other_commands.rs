@@ -3,13 +3,17 @@
 
 use super::job::ScheduledJob;
 use crate::lock::{Claimant, Entry};
+use crate::records::JobIdentity;
 
 impl ScheduledJob {
     /// Returns whether a run without `--every` has the job's command, which is that of the last run
-    /// with `--every`. Until there has been one, any command may be the job's.
+    /// with `--every`, or else the declared one. If neither is known, any command may be the job's.
     pub(crate) fn is_own_command(&self, who: &Claimant) -> bool {
-        let last_run = self.records.last_run();
-        last_run.is_none_or(|run| run.job.is_command_of(who))
+        match (self.records.last_run(), self.records.declared_command()) {
+            (Some(run), _) => run.job.is_command_of(who),
+            (None, Some(declared)) => JobIdentity::id_of(who) == declared,
+            (None, None) => true,
+        }
     }
 
     /// Returns whether an entry of the history is a run of another command that came after the job's
@@ -26,7 +30,7 @@ impl ScheduledJob {
             entry.grant_time() >= Some(self.done_or_created_at())
         } else {
             let last_run = self.records.last_run();
-            last_run.is_some_and(|run| entry.grant.token > run.token)
+            last_run.is_none_or(|run| entry.grant.token > run.token)
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Whether an invocation has to run its job. The reasons to skip are checked in this order: a
-//! resolution or a success for the due time, no tries left, a run in progress, an earlier run under
+//! retirement, a resolution or a success for the due time, no tries left, a run in progress, an earlier run under
 //! `--at-most-once`, and the end of `--wait`.
 
 use std::time::Duration;
 
-use super::due::{Every, MANUAL_RUN_COVERS, ScheduledStart};
+use super::due::ScheduledStart;
 use super::job::ScheduledJob;
 use super::progress::{is_key_taken, renewing_run};
 use super::start::Trigger;
-use crate::lock::{Holder, State, Token};
+use crate::lock::{Holder, State};
 use crate::records::journal::DueRecord;
 
 /// The reason for skipping a job that is due.
@@ -23,6 +23,8 @@ pub(crate) enum SkipReason {
         ago: Duration,
         /// Time until the job is due again.
         next_in: Duration,
+        /// Time until an invocation would run the job again. With an interval, that is before it is due.
+        skipped_for: Duration,
     },
     /// Another host is running it for this due time.
     Running,
@@ -44,6 +46,8 @@ pub(crate) enum SkipReason {
         /// The user and the host.
         by: String,
     },
+    /// The job was retired after this invocation began.
+    Retired,
 }
 
 impl SkipReason {
@@ -72,6 +76,10 @@ impl ScheduledJob {
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
+        if self.was_retired_during(start) {
+            return Some(SkipReason::Retired);
+        }
+
         self.skip_for_resolution(start, waited)
             .or_else(|| self.skip_for_success(start, rows, waited))
             .or_else(|| self.skip_for_exhausted_tries(start, rows))
@@ -127,23 +135,26 @@ impl ScheduledJob {
             .iter()
             .filter(|row| row.state == State::Done)
             // Another command leaves such a row too if it has `--once-per`.
-            .filter(|row| {
+            .find(|row| {
                 self.is_own_command(&row.claimant) || self.is_lease_of_job(row, Some(start))
-            })
-            .find(|row| self.done_row_covers(start, row, waited));
+            });
 
-        let next_in = match start.every {
-            Every::Interval(interval) => match done_row {
-                Some(row) => row.remaining,
-                None if self.has_outlasted_done_row(start, interval, waited) => Duration::ZERO,
-                None => return None,
-            },
-            Every::Calendar(_) => {
-                if done_row.is_none() && !self.has_recorded_success(start) {
-                    return None;
+        let to_next_due = start.time_to_next_due().saturating_sub(waited);
+        let (next_in, skipped_for) = if start.is_interval() {
+            match self.pause_at_arrival(start, done_row, waited) {
+                Some(pause) => (pause.next_due.since(self.now), pause.ends.since(self.now)),
+                // This invocation was suspended, and the job has had its success and a later result since.
+                None if to_next_due.is_zero() && self.has_recorded_success(start) => {
+                    (Duration::ZERO, Duration::ZERO)
                 }
-                start.time_to_next_due().saturating_sub(waited)
+                None => return None,
             }
+        } else if self.has_recorded_success(start)
+            || done_row.is_some_and(|row| self.is_done_row_of_due_time(row, start))
+        {
+            (to_next_due, to_next_due)
+        } else {
+            return None;
         };
 
         let (host, ago) = match (self.last_host(), done_row) {
@@ -151,7 +162,12 @@ impl ScheduledJob {
             (None, Some(row)) => (row.claimant.host.clone(), row.held),
             (None, None) => (String::new(), Duration::ZERO),
         };
-        Some(SkipReason::Done { host, ago, next_in })
+        Some(SkipReason::Done {
+            host,
+            ago,
+            next_in,
+            skipped_for,
+        })
     }
 
     pub(super) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
@@ -163,60 +179,13 @@ impl ScheduledJob {
                 .is_some_and(DueRecord::is_done)
     }
 
-    /// Returns whether a `done` row covers an invocation. Version 0.1 reads and writes only these
-    /// rows.
-    fn done_row_covers(&self, start: &ScheduledStart, row: &Holder, waited: Duration) -> bool {
-        match start.every {
-            Every::Interval(interval) => {
-                // The age derived from `remaining` survives a reboot, and `held` survives a change of the
-                // interval.
-                let age = interval.saturating_sub(row.remaining).max(row.held);
-                age.saturating_sub(waited) < self.time_covered_by(row.grant.token, start, interval)
-            }
-            // If the run has recorded its end, its due time is known, and the row's age is only a guess.
-            // The row may have been read before the records, so a later run may have ended since.
-            Every::Calendar(_) => {
-                let earliest = start.earliest_run_that_counts().taken_as_store_time();
-                row.grant.token > self.records.last_ended_token()
-                    && row.grant_time() > Some(earliest)
-            }
-        }
-    }
-
-    /// Returns whether a success covers an invocation of an interval job, although its `done` row has
-    /// expired. The row lasts for an interval from the start of its own invocation, and covers those of
-    /// the first half. So one that has been held up for the other half may come too late to see it.
-    fn has_outlasted_done_row(
-        &self,
-        start: &ScheduledStart,
-        interval: Duration,
-        waited: Duration,
-    ) -> bool {
-        if waited < interval / 2 || !self.has_recorded_success(start) {
-            return false;
-        }
-        if waited >= interval {
-            return true;
-        }
-
-        // After a shorter delay, the next due run must not be lost to a wrong host clock, or to
-        // another command's success. So apply the row's own rule, by the store's clock.
-        let success = self.records.success_token;
-        let was_scheduled = success <= self.records.last_ended_token();
-        let age =
-            self.time_since_done_or_created() + self.records.last_duration().unwrap_or_default();
-        was_scheduled && age.saturating_sub(waited) < self.time_covered_by(success, start, interval)
-    }
-
-    /// Returns how long after the beginning of a successful run an invocation is still covered by it.
-    fn time_covered_by(&self, run: Token, start: &ScheduledStart, interval: Duration) -> Duration {
-        // A person who tries the job out must not cancel the scheduler's next run.
-        let was_trial = self.records.was_manual(run) && !start.trigger.is_manual();
-        if was_trial {
-            MANUAL_RUN_COVERS.min(interval / 2)
-        } else {
-            interval / 2
-        }
+    /// Returns whether a `done` row is for the due time of a cron expression. Version 0.1 reads and
+    /// writes only these rows.
+    fn is_done_row_of_due_time(&self, row: &Holder, start: &ScheduledStart) -> bool {
+        // If the run has recorded its end, its due time is known, and the row's age is only a guess.
+        // The row may have been read before the records, so a later run may have ended since.
+        let earliest = start.earliest_run_that_counts().taken_as_store_time();
+        row.grant.token > self.records.last_ended_token() && row.grant_time() > Some(earliest)
     }
 
     fn skip_for_exhausted_tries(
@@ -275,6 +244,7 @@ impl ScheduledJob {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lock::Token;
     use crate::schedule::Stage;
     use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::decision::due::{HOUR, MINUTE};
@@ -299,6 +269,7 @@ mod tests {
             host: "web-1".into(),
             ago: 10 * MINUTE,
             next_in: 50 * MINUTE,
+            skipped_for: 50 * MINUTE,
         };
         assert_eq!(key.arrive(&hourly(70)).skip_reason, Some(done));
         assert_eq!(key.arrive(&hourly(120)).skip_reason, None);
@@ -321,10 +292,11 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_outlasts_the_done_row_is_covered_only_as_the_row_would_have_covered_it() {
+    fn a_start_that_outlasts_the_done_row_is_judged_by_when_it_arrived() {
         for (trigger, started_at, is_covered) in [
             (Trigger::Scheduler, 20, true),
-            (Trigger::Scheduler, 30, false),
+            (Trigger::Scheduler, 44, true),
+            (Trigger::Scheduler, 45, false),
             (Trigger::Terminal, 4, true),
             (Trigger::Terminal, 20, false),
         ] {

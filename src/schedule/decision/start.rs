@@ -72,6 +72,10 @@ pub(crate) struct Admission {
     pub skew: i64,
     /// The due time of the last success.
     pub last_due: Option<HostTime>,
+    /// The due time of the run whose success makes this invocation of an interval job skip.
+    pub served_by: Option<HostTime>,
+    /// When the key had last been retired as of the first check-in, or else the epoch.
+    pub last_retirement: Option<StoreTime>,
     /// The host of the interrupted run that this invocation takes over from, known after its grant.
     pub restart_of: Option<String>,
     /// Whether this invocation has to report that the due time's run was interrupted and will not

@@ -96,13 +96,9 @@ fn a_failing_job_that_is_retired_is_two_messages() {
     assert_eq!(messages(job("0 * * * *", HOUR), events), 2);
 }
 
-/// The end of the run brings the schedule back, so `retire` advises to do it again.
 #[test]
 #[ignore = "not quick: see tests/levels"]
-fn a_job_that_is_retired_during_a_run_and_again_after_it_is_never_reported() {
-    let retire_after = |length| (MONDAY + length, Event::Retire { job: 0 });
-    let hourly = || job("0 * * * *", HOUR);
-    assert_ne!(messages(hourly(), vec![retire_after(3 * SECOND)]), 0);
-    let twice = vec![retire_after(3 * SECOND), retire_after(MINUTE)];
-    assert_eq!(messages(hourly(), twice), 0);
+fn a_job_that_is_retired_during_a_run_is_never_reported() {
+    let events = vec![(MONDAY + 3 * SECOND, Event::Retire { job: 0 })];
+    assert_eq!(messages(job("0 * * * *", HOUR), events), 0);
 }

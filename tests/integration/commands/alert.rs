@@ -195,10 +195,10 @@ fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
 fn a_flapping_job_is_one_incident(fleet: &Fleet) {
     let mut alerted = Vec::new();
     for _ in 0..3 {
-        fleet.fails(HOURLY);
+        fleet.exits_with(HOURLY, 3);
         alerted.extend(fleet.changes());
         // Without --every, the success leaves the due time open for the next failure.
-        assert!(fleet.runs(""));
+        fleet.exits_with("", 0);
         alerted.extend(fleet.changes());
     }
     assert_eq!(

@@ -709,28 +709,24 @@ fn cron_mails_a_hung_job_once_a_day_from_one_host() {
 }
 
 #[test]
-fn a_weekly_line_with_an_interval_of_two_weeks_is_a_mismatch() {
+fn a_weekly_line_with_an_interval_of_two_weeks_quietly_runs_every_other_week() {
     let clock = FalseClock::new();
     let server = Server::start_under(&clock, "UTC");
     let fleet = Fleet::under(clock, TestStore::on(&server));
-    let mut printed = Vec::new();
-    for monday in [
-        "01-04 09:00",
+    // The second start is a little less than a week after the first, and the fourth a little more.
+    let mondays = [
+        "01-04 09:02",
         "01-11 09:01",
-        "01-18 09:02",
+        "01-18 09:00",
         "01-25 09:03",
         "02-01 09:04",
-    ] {
-        assert!(ran(fleet.at(monday).cron("--every 14d", "echo ran")));
-        printed.push(fleet.alerts().concat());
-    }
-    assert_eq!(printed[..3], [""; 3]);
-    assert_says(
-        &printed[3],
-        &["trouble warning MISMATCH", "more often than every 14d"],
-        &[],
-    );
-    assert_says(&printed[4], &["reminder warning"], &[]);
+    ];
+    let runs = mondays.map(|monday| {
+        let has_run = fleet.at(monday).runs("--every 14d");
+        assert_eq!(fleet.alerts(), NOTHING, "{monday}");
+        has_run
+    });
+    assert_eq!(runs, [true, false, true, false, true]);
 }
 
 #[test]
@@ -865,7 +861,7 @@ fn one_lost_start_is_no_page_while_the_next_run_is_going_on() {
 }
 
 #[test]
-fn a_declared_job_that_runs_without_every_is_not_called_another_command() {
+fn only_the_declared_command_counts_for_a_job_that_has_never_run_with_every() {
     if !may_name_hosts() {
         return;
     }
@@ -879,6 +875,12 @@ fn a_declared_job_that_runs_without_every_is_not_called_another_command() {
         site.run(&format!("01-0{day} 03:00"), "");
         assert_eq!(site.kinds(&format!("01-0{day} 06:00")), NOTHING);
     }
+
+    site.0
+        .at("01-08 02:30")
+        .dblock("run --key job -- true")
+        .code(0);
+    site.only("01-08 06:00", "trouble critical job");
 }
 
 #[test]

@@ -101,13 +101,8 @@ fn a_success_of_the_job_ends_the_alarm_with_or_without_every(fleet: &Fleet) {
     // By the servers' real clocks, it was due about twelve hours ago.
     let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
     let every = format!("--every 'CRON_TZ=UTC 0 {hour} * * *' --tries 2");
-    let job = |options: &str, status: i32| {
-        let line =
-            format!("env STATUS={status} dblock run --key $K {options} -- sh -c 'exit $STATUS'");
-        fleet.shell(&line).run().code(status).quiet();
-    };
     for repair in ["", &every] {
-        job(&every, 3);
+        fleet.exits_with(&every, 3);
         let alarm = fleet.dblock("status --check --quiet $K").code(2);
         assert!(
             ["FAILING, the last run failed at ", "(exit 3)"]
@@ -115,7 +110,7 @@ fn a_success_of_the_job_ends_the_alarm_with_or_without_every(fleet: &Fleet) {
                 .all(|part| alarm.text().contains(part)),
             "{alarm:?}"
         );
-        job(repair, 0);
+        fleet.exits_with(repair, 0);
         fleet.dblock("status --check --quiet $K").code(0).stdout("");
         let rows = fleet.dblock("status --json $K").json();
         let due = rows
@@ -342,7 +337,7 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
     assert!(fleet.at("01-12 02:00").runs("--every 1d"));
     let printed = fleet.at("01-12 09:00").typed("--every 1d");
     assert!(
-        printed.contains("again at Wed 02:00 CET (but will run if started after 14:00 CET)"),
+        printed.contains("again at Wed 02:00 CET (but will run if started after 20:00 CET)"),
         "{printed}"
     );
 
@@ -366,4 +361,24 @@ fn an_ambiguous_time_is_refused() {
     }
     assert!(fleet.runs("--every 10mo"));
     assert!(!fleet.runs("--every 10M"), "M is months");
+}
+
+/// The winner waits for over a quarter of the interval, which shortens its `done` row, and its job
+/// outlasts that row. Whenever the second host has its turn, the job must not run again.
+#[test]
+fn slow_a_host_that_waits_behind_a_delayed_winner_does_not_repeat_an_interval_job() {
+    let fleet = Fleet::embedded();
+    let gate = fleet.store.gate();
+    let job = format!("echo ran; {}", gate.wait());
+    fleet.dblock("block $K --for 15s").code(0);
+    let mut winner = fleet.cron("--every 40s", &job);
+    winner.lines(1);
+
+    let wait_for = |seconds| std::thread::sleep(std::time::Duration::from_secs(seconds));
+    wait_for(8);
+    let second = fleet.cron("--every 40s", &job);
+    wait_for(29);
+    gate.open();
+    winner.wait().code(0);
+    second.wait().code(0).stdout("");
 }

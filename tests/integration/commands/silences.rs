@@ -4,7 +4,10 @@ use crate::support::fleet::{
     Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet, on_fleets_with_one_clock,
 };
 
-on_fleets_with_one_clock!(another_command_hides_no_lost_night);
+on_fleets_with_one_clock!(
+    another_command_hides_no_lost_night,
+    another_command_neither_repeats_nor_replaces_an_interval_job,
+);
 on_every_fleet!(only_the_jobs_own_command_clears_its_failure);
 
 #[track_caller]
@@ -76,11 +79,25 @@ fn another_command_hides_no_lost_night(fleet: &Fleet) {
     assert_sends(fleet, "recovered");
 }
 
+fn another_command_neither_repeats_nor_replaces_an_interval_job(fleet: &Fleet) {
+    assert!(fleet.at("01-04 10:00").runs("--every 1h"));
+    for (other, status) in [("true", 0), ("false", 1)] {
+        fleet
+            .dblock(&format!("run --key $K -- {other}"))
+            .code(status);
+        assert!(!fleet.runs("--every 1h"));
+    }
+    assert!(!fleet.at("01-04 10:40").runs("--every 1h"));
+
+    let other = fleet
+        .at("01-04 10:55")
+        .dblock("run --key $K --once-per 1h -- true");
+    other.code(0);
+    assert!(fleet.at("01-04 11:00").runs("--every 1h"));
+}
+
 fn only_the_jobs_own_command_clears_its_failure(fleet: &Fleet) {
-    let directory = tempfile::tempdir().expect("a directory");
-    let room = directory.path().join("room");
-    let backup = format!("test -e {} || exit 3", room.display());
-    fleet.cron(&due_half_a_day_ago(), &backup).wait().code(3);
+    fleet.exits_with(&due_half_a_day_ago(), 3);
     assert_sends(fleet, "trouble critical FAILING");
 
     for (clean_up, status) in [("false", 1), ("true", 0)] {
@@ -91,8 +108,7 @@ fn only_the_jobs_own_command_clears_its_failure(fleet: &Fleet) {
         assert!(alarm.text().contains("(exit 3)"), "{alarm:?}");
     }
 
-    std::fs::write(room, "").expect("a file");
-    fleet.cron("", &backup).wait().code(0).quiet();
+    fleet.exits_with("", 0);
     assert_sends(fleet, "recovered");
 }
 

@@ -172,6 +172,14 @@ impl<'server> Fleet<'server> {
         .start()
     }
 
+    /// Runs a job that exits with `status`. Its command is the same for every status.
+    #[track_caller]
+    pub(crate) fn exits_with(&self, options: &str, status: i32) {
+        let line = format!("dblock run --key $K {options} -- sh -c 'exit $STATUS'");
+        let run = self.shell(&line).env("STATUS", status.to_string()).run();
+        run.code(status).quiet();
+    }
+
     /// Returns whether the job ran, and checks that cron has nothing to mail.
     #[track_caller]
     pub(crate) fn runs(&self, options: &str) -> bool {

@@ -56,7 +56,7 @@ fn unrepaired_failure(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
 /// Returns why the job has to be critical at a moment.
 fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     let period = truth.job.period;
-    // docs/reference/run.md#overdue-jobs-and-missed-runs: any success under the key ends the alarm. An
+    // docs/reference/run.md#overdue-jobs-and-missed-runs: any success of the job ends the alarm. An
     // interval counts from the end of that run.
     let is_open = |due: &&&DueTime| {
         let from = if truth.job.is_interval || due.follows_edit {
@@ -237,9 +237,16 @@ fn has_failed(truth: &Truth<'_>, now: i64) -> bool {
     // docs/reference/alert.md#what-is-left-out: another host gets a minute to run a job that one could not start.
     let may_be_taken_over =
         |run: &Run| run.end == SimulatedRunState::NotExecuted && now - run.life.end < MINUTE;
-    truth
-        .last_run_ended_by(now)
-        .is_some_and(|run| !is_known_success(run) && !is_resolved(run) && !may_be_taken_over(run))
+    // docs/reference/run.md#running-a-job-by-hand: another command's success ends no trouble of the job.
+    let last_own_run = truth
+        .runs
+        .iter()
+        .copied()
+        .rfind(|run| run.life.end <= now && run.by != Starter::OtherCommand);
+    [truth.last_run_ended_by(now), last_own_run]
+        .into_iter()
+        .flatten()
+        .any(|run| !is_known_success(run) && !is_resolved(run) && !may_be_taken_over(run))
 }
 
 fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {

@@ -64,9 +64,9 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
     // In a script, whatever holds up one step makes the later ones late.
     let is_affected = |job: usize| job == truth.number || truth.scenario.is_script;
     // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped for
-    // half an interval, even if that run was late.
+    // up to three quarters of it, even if that run was late.
     let since = if truth.scenario.is_script && truth.job.is_interval {
-        start.due - truth.job.period / 2..start.life.end
+        start.due - truth.job.period * 3 / 4..start.life.end
     } else if truth.scenario.is_script {
         start.due..start.life.end
     } else {

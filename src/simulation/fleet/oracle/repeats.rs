@@ -50,19 +50,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     }
     // docs/reference/run.md#interrupted-runs: a job runs again if the store was down for too long
     // to record its success.
-    // docs/reference/force-release.md#how-it-works: a key that is only being kept unavailable is freed at
-    // once. The success of an interval job is such a key.
-    // docs/reference/run.md#running-a-job-by-hand: a run without --every clears that success too.
-    let is_released = |it: &Run| {
-        let its_runs = before.iter().filter(|it| it.by == Starter::OtherCommand);
-        let releases = truth.commands("force-release").map(|command| command.at);
-        let mut moments = releases.chain(its_runs.map(|run| run.life.start));
-        job.is_interval && moments.any(|at| (it.life.end..=now).contains(&at))
-    };
-    if earlier
-        .iter()
-        .any(|it| it.end == SimulatedRunState::Succeeded && it.is_recorded && !is_released(it))
-    {
+    if earlier.iter().any(|it| is_known_success(it)) {
         return Some("a run after a success");
     }
     if job

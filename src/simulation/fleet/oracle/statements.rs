@@ -62,6 +62,8 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
         || start.has_run
         || start.status != Some(0)
         || truth.clock_error(now) > 0
+        // docs/reference/retire.md#effect: a host that is waiting for a retired job gives up.
+        || truth.removed_at() < now
     {
         return false;
     }
@@ -72,17 +74,12 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
         // A host that has died looks alive until its lease has expired.
         let is_running = (run.life.start..run.life.end + truth.job.effective_ttl()).contains(&now)
             && run.by != Starter::OtherCommand;
-        // docs/reference/retire.md#effect: after `retire`, a run that began less than half a period before a
-        // due time may count for it. The store has forgotten which due time a late run was for.
-        let may_have_been_early = truth.removed_at() < now
-            && run.end == SimulatedRunState::Succeeded
-            && (due.at - truth.job.period / 2..now).contains(&run.life.start);
         // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped
-        // for half an interval. That also holds for a step of a script that comes long after its due time.
+        // for up to three quarters of it. That also holds for a step of a script that comes long after its due time.
         let is_recent = truth.job.is_interval
             && run.end == SimulatedRunState::Succeeded
-            && (due.at.max(now - truth.job.period / 2)..now).contains(&run.life.start);
-        has_succeeded || is_running || may_have_been_early || is_recent
+            && (due.at.max(now - truth.job.period * 3 / 4)..now).contains(&run.life.start);
+        has_succeeded || is_running || is_recent
     });
     !is_served && truth.resolved_at(due).is_none_or(|at| at > now)
 }

@@ -112,12 +112,7 @@ impl<'a> Truth<'a> {
         // docs/jobs.md#remove-a-job: a job that is removed and not retired becomes NOT TRIED.
         let mut retirements = self.commands("retire");
         let is_retired = retirements.any(|it| it.at < now && !self.is_forgotten(it.at, now));
-        // docs/reference/retire.md#effect: a run in progress still records its end. That can come a while
-        // after the end of the job, so the life of its dblock counts.
-        let is_recorded_later =
-            |run: &Run| self.log.starts[run.start].life.end >= self.removed_at();
-        self.removed_at() < now
-            && (!is_retired || self.last_run_ended_by(now).is_some_and(is_recorded_later))
+        self.removed_at() < now && !is_retired
     }
 
     /// Returns whether a run has done the work of a due time.
@@ -128,7 +123,7 @@ impl<'a> Truth<'a> {
         let has_ended_in_period =
             (due.at..due.next).contains(&run.life.end) || run.life.contains(&due.at);
         // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped
-        // for half an interval.
+        // for up to three quarters of the interval.
         // docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are
         // close, as an edited entry and its former self do.
         let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
@@ -138,7 +133,9 @@ impl<'a> Truth<'a> {
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
         // docs/reference/run.md#overdue-jobs-and-missed-runs: after a success, even without
         // --every, a job is no longer overdue. An interval then counts from the end of that run.
+        let is_in_pause = (0..=self.job.period * 3 / 4).contains(&(due.at - run.life.start));
         let is_close = is_near(run.life.start)
+            || (self.job.is_interval && is_in_pause)
             || (!self.job.is_interval && run.due > due.at && is_near(run.due))
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
         self.is_success_of_job(run)
