@@ -143,8 +143,10 @@ impl ScheduledJob {
 
         if entry.succeeded() {
             self.records.due_record_or_add(start).mark_done();
+            // An outage may delay this record, so the check-in's time is the better one.
+            let invoked = start.admission.invoked_at;
             let begin = SuccessBegin {
-                invoked: self.invocation_time_of(entry),
+                invoked: invoked.unwrap_or(self.invocation_time_of(entry)),
                 granted: self.now - entry.held,
                 is_manual: start.trigger.is_manual(),
             };

@@ -121,7 +121,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             spec.adopt_granted_ttl(args, granted.ttl);
             let who = setup.claimant.clone();
             let exit = Runner::new(&spec, setup, granted, waited, settings).run_job(mail)?;
-            if exit == Exit::SUCCESS && !spec.is_scheduled() && output::is_interactive() {
+            if exit.status() == Some(0) && !spec.is_scheduled() && output::is_interactive() {
                 // The run is over, so a store that can't be read now changes nothing.
                 other_command::warn_if_job_needs_resolving(session, &claim.key, &who).ok();
             }

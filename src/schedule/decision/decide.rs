@@ -84,6 +84,10 @@ pub(in crate::schedule) fn decide(
         start = clock.adjust(start);
     }
     start.admission.last_due = job.last_success_before(&start);
+    start
+        .admission
+        .invoked_at
+        .get_or_insert(job.now - call.waited);
     job.note_last_retirement(&mut start, call.waited);
 
     // Does the job still have to run? Once the invocation has the lock, no holder can be in its

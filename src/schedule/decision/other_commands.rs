@@ -26,8 +26,14 @@ impl ScheduledJob {
             return false;
         }
 
-        if entry.succeeded() {
-            entry.grant_time() >= Some(self.done_or_created_at())
+        // A success that counted would have moved this time. A resolution hides when the job became known.
+        let known_since = match (self.last_success(), &self.records.resolution) {
+            (Some((_, at)), _) => Some(at),
+            (None, None) => Some(self.done_or_created_at()),
+            (None, Some(_)) => None,
+        };
+        if entry.succeeded() && known_since.is_some() {
+            entry.grant_time() >= known_since
         } else {
             let last_run = self.records.last_run();
             last_run.is_none_or(|run| entry.grant.token > run.token)

@@ -72,6 +72,8 @@ pub(crate) struct Admission {
     pub skew: i64,
     /// The due time of the last success.
     pub last_due: Option<HostTime>,
+    /// When dblock was started, by the store's clock.
+    pub invoked_at: Option<StoreTime>,
     /// The due time of the run whose success makes this invocation of an interval job skip.
     pub served_by: Option<HostTime>,
     /// When the key had last been retired as of the first check-in, or else the epoch.

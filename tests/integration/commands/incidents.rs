@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::support::faketime::FalseClock;
-use crate::support::fleet::{Change, Fleet, NIGHTLY, ran};
+use crate::support::fleet::{Change, Fleet, NIGHTLY};
 use crate::support::host_names::may_name_hosts;
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;

@@ -157,8 +157,8 @@ fn a_failed_trial_that_is_resolved_does_not_cancel_the_next_run(fleet: &Fleet) {
     let line = "--every 1d";
     assert!(fleet.at("01-04 02:00").runs(line));
     let trial = "script -qec \"dblock run --key $K --every 1d -- false\" /dev/null";
-    fleet.at("01-04 20:00").shell(trial).run().code(1);
-    fleet.at("01-04 20:30").dblock(RESOLVE).code(0);
+    fleet.at("01-04 21:00").shell(trial).run().code(1);
+    fleet.at("01-04 21:30").dblock(RESOLVE).code(0);
     assert!(fleet.at("01-05 02:00").runs(line));
     assert!(!fleet.at("01-05 02:10").runs(line));
     fleet.at("01-05 12:00").dblock("status --check $K").code(0);
