@@ -7,6 +7,7 @@ use anstyle::{AnsiColor, Style};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use super::text::sanitize;
+use crate::system::processes;
 
 /// The terminal on standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +20,7 @@ pub(crate) struct Screen {
 impl Screen {
     /// Returns the terminal on standard output, if there is one.
     pub(crate) fn from_stdout(color: bool) -> Option<Self> {
-        if !io::stdout().is_terminal() {
+        if !is_attended(&io::stdout()) {
             return None;
         }
         let (width, height) = terminal_size(&io::stdout());
@@ -29,6 +30,11 @@ impl Screen {
             color,
         })
     }
+}
+
+/// Returns whether a stream is a terminal at which a person may be sitting.
+pub(super) fn is_attended(stream: &impl IsTerminal) -> bool {
+    stream.is_terminal() && !processes::has_terminal_from_cron()
 }
 
 /// Returns the width and height of a terminal, or 80 by 24 if it does not report them.

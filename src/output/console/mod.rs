@@ -8,13 +8,14 @@ mod lines;
 mod progress;
 
 use std::fmt::Display;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::sync::Mutex;
 
 pub(crate) use self::lines::{JsonLog, log_as_json};
 use self::lines::{write_error, write_line};
 pub(crate) use self::progress::ProgressLine;
 use super::error_message::ErrorMessage;
+use super::screen::is_attended;
 use super::screen::{terminal_size, wrapped};
 use super::text::{format_exact_duration, sanitize};
 use crate::store::Connected;
@@ -160,14 +161,14 @@ pub(crate) fn is_interactive() -> bool {
 fn prints_to_terminal() -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.has_terminal);
-    io::stderr().is_terminal()
+    is_attended(&io::stderr())
 }
 
 /// Returns whether there is a terminal to ask on.
 pub(crate) fn can_ask() -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.has_terminal);
-    io::stdin().is_terminal()
+    is_attended(&io::stdin())
 }
 
 /// Prints a paragraph for a person on standard error, wrapped at words.

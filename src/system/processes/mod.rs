@@ -7,6 +7,7 @@
 //! This module must not decide when to send signals.
 
 mod access;
+mod cron;
 mod killing;
 #[cfg(test)]
 mod probe;
@@ -18,6 +19,7 @@ mod tree;
 mod waiting;
 
 pub(crate) use self::access::SignalAccess;
+pub(crate) use self::cron::{has_terminal_from_cron, is_reboot_job, running_crond};
 pub(crate) use self::killing::{Exceptions, TreeKiller};
 pub use self::killing::{kill_children, kill_descendants};
 #[cfg(test)]
@@ -27,7 +29,7 @@ pub(crate) use self::signalling::signal_all;
 pub use self::signalling::{Scope, await_end, signal};
 pub(super) use self::signalling::{open_pidfd, send_by_pidfd};
 pub(crate) use self::tree::{
-    Entry, ProcFault, check_proc, in_other_namespaces, is_alive, is_below, is_reboot_job, members,
+    Entry, ProcFault, check_proc, in_other_namespaces, is_alive, is_below, members,
     parent_arguments, remaining_members, seems_to_span_namespaces, with_descendants,
 };
 pub use self::tree::{children, descendants};

@@ -25,6 +25,8 @@ pub struct Entry {
     name: [u8; 16],
     /// One bit for each signal that it has a handler for.
     caught_signals: u64,
+    /// Whether it has a controlling terminal.
+    pub(super) has_terminal: bool,
     state: u8,
     threads: u32,
     /// In clock ticks since the boot. With the pid, it identifies the process.
@@ -55,6 +57,7 @@ impl Entry {
             group: getpgid(Some(pid)).ok()?,
             name: [0; 16],
             caught_signals: 0,
+            has_terminal: false,
             state: HIDDEN,
             threads: 1,
             started: 0,
@@ -74,6 +77,7 @@ impl Entry {
             pid: parse_pid(pid)?,
             name: std::array::from_fn(|at| name.as_bytes().get(at).copied().unwrap_or(0)),
             caught_signals: field(34).and_then(|bits| bits.parse().ok()).unwrap_or(0),
+            has_terminal: *field(7)? != "0",
             state: field(3)?.bytes().next()?,
             parent: parse_pid(field(4)?)?,
             group: parse_pid(field(5)?)?,
@@ -280,24 +284,8 @@ pub(crate) fn is_below(ancestor: Pid) -> bool {
 }
 
 /// Returns this process, its parent, and so on.
-fn ancestry() -> impl Iterator<Item = Entry> {
+pub(super) fn ancestry() -> impl Iterator<Item = Entry> {
     std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent))
-}
-
-/// Returns whether cron started this process for an `@reboot` line, which it runs as soon as it
-/// has started itself.
-pub(crate) fn is_reboot_job() -> bool {
-    #[cfg(test)]
-    crate::system::simulated::answer!(|_| false);
-    /// Five seconds, in the clock ticks of `/proc`.
-    const REBOOT_WINDOW_TICKS: u64 = 500;
-
-    let ancestry: Vec<Entry> = ancestry().collect();
-    // Cron forks for each job, so the daemon is the topmost process of that name.
-    let Some([child, daemon]) = ancestry.windows(2).rfind(|pair| is_cron(&pair[1])) else {
-        return false;
-    };
-    child.started.saturating_sub(daemon.started) <= REBOOT_WINDOW_TICKS
 }
 
 /// Returns the command line of this process's parent, or no words if that cannot be read.
@@ -309,13 +297,8 @@ pub(crate) fn parent_arguments() -> Vec<String> {
         .collect()
 }
 
-fn is_cron(entry: &Entry) -> bool {
-    fs::read_to_string(format!("/proc/{}/comm", entry.pid))
-        .is_ok_and(|name| matches!(name.trim_end(), "cron" | "crond"))
-}
-
 /// Returns all processes of the system.
-fn all_processes() -> impl Iterator<Item = Entry> {
+pub(super) fn all_processes() -> impl Iterator<Item = Entry> {
     let files = fs::read_dir("/proc").into_iter().flatten().flatten();
     // A process may have ended since the directory was read.
     files.filter_map(|file| Entry::of(parse_pid(file.file_name().to_str()?)?))
