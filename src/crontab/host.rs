@@ -2,12 +2,19 @@
 
 use std::time::Duration;
 
-use super::read::job_line::{DEFAULT_SHELL, JobLine};
+use super::read::job_line::{DEFAULT_PATH, DEFAULT_SHELL, JobLine};
 use super::read::launch::Launch;
 use super::read::table::NameLookup;
+use crate::cli::CrontabFormat as Format;
 
 pub(crate) trait CronHost: NameLookup {
     fn name(&self) -> &str;
+
+    /// Returns whether the machine's cron is Debian's, or would be once it is installed.
+    fn has_debian_cron(&self) -> bool;
+
+    /// Returns how BusyBox's crond would behave on this machine.
+    fn busybox(&self) -> &BusyBoxCron;
 
     /// Returns whether a shell is dash, as /bin/sh is on Debian.
     fn is_dash(&self, shell: &str, path: &str) -> bool;
@@ -40,6 +47,44 @@ pub(crate) trait CronHost: NameLookup {
 
     /// Returns whether the configuration file gives a key any of these options.
     fn has_any_default(&self, launch: &Launch<'_>, key: &str, options: &[&str]) -> bool;
+}
+
+pub(crate) struct BusyBoxCron {
+    /// Whether it obeys a `PATH=` line in a crontab. `None` if its version is unknown.
+    pub obeys_path_line: Option<bool>,
+    /// Its own `PATH`, which the jobs get otherwise.
+    pub inherited_path: String,
+}
+
+impl BusyBoxCron {
+    /// Returns the `PATH` of a job, given the value that its crontab sets.
+    pub(crate) fn path_of_job<'a>(&'a self, path_line: Option<&'a str>) -> &'a str {
+        path_line
+            .filter(|_| self.obeys_path_line != Some(false))
+            .unwrap_or(&self.inherited_path)
+    }
+}
+
+/// Returns the `PATH` with which cron starts a job.
+pub(super) fn path_of_job<'a>(job: &'a JobLine<'_>, host: &'a dyn CronHost) -> &'a str {
+    match job.format {
+        Format::Busybox => host.busybox().path_of_job(job.variable("PATH")),
+        Format::User | Format::System => job.path(),
+    }
+}
+
+/// Returns whether cron is certain to find a program by its name. BusyBox's own `PATH` does not
+/// count, because crond may get a different one the next time it is started.
+pub(super) fn always_finds_program(job: &JobLine<'_>, name: &str, host: &dyn CronHost) -> bool {
+    let is_in_path_line = host.finds_program(name, job.path());
+    if job.format != Format::Busybox {
+        return is_in_path_line;
+    }
+
+    match host.busybox().obeys_path_line {
+        Some(true) => is_in_path_line,
+        Some(false) | None => is_in_path_line && host.finds_program(name, DEFAULT_PATH),
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

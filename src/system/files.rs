@@ -1,7 +1,7 @@
 //! Hand-written files and paths: a size limit, Windows encodings, and `~`.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, Chain, Cursor, Read as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
@@ -17,25 +17,31 @@ const SIZE_MAX: u64 = 8 << 20;
 /// How long a named pipe may be without a writer.
 const WRITER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Reads a file with settings, which may be a pipe.
-pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
-    let file = File::options()
+/// Opens a file, which may be a pipe. Fails if no writer opens that pipe in time.
+pub(crate) fn open(path: &Path) -> io::Result<Chain<Cursor<Vec<u8>>, File>> {
+    let mut file = File::options()
         .read(true)
-        .custom_flags(OFlag::O_NONBLOCK.bits())
+        .custom_flags((OFlag::O_NONBLOCK | OFlag::O_NOCTTY).bits())
         .open(path)?;
-    let mut bytes = Vec::new();
-    let mut limited = (&file).take(SIZE_MAX + 1);
 
+    let mut already_read = Vec::new();
     let is_pipe = file.metadata()?.file_type().is_fifo();
     if is_pipe && !clock::await_readable(&[file.as_fd()], WRITER_TIMEOUT)? {
         // A writer that is merely slow makes the read fail with EAGAIN: see pipe(7).
-        let first_read = limited.read_to_end(&mut bytes);
+        let first_read = file.by_ref().take(1).read_to_end(&mut already_read);
         if matches!(first_read, Ok(0)) {
             return Err(io::Error::other("it is a pipe that nothing writes to"));
         }
     }
 
     fcntl(&file, FcntlArg::F_SETFL(OFlag::empty()))?;
+    Ok(Cursor::new(already_read).chain(file))
+}
+
+/// Reads a file with settings, which may be a pipe.
+pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let mut limited = open(path)?.take(SIZE_MAX + 1);
     limited.read_to_end(&mut bytes)?;
     if limited.limit() == 0 {
         let why = format!("it is larger than {} MiB; check the path", SIZE_MAX >> 20);

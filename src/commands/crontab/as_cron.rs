@@ -15,7 +15,7 @@ use nix::unistd::{self, User, geteuid};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::machine::Account;
+use super::machine::{Account, Machine};
 use crate::commands::session::Session;
 use crate::config::{ConfigError, Sources};
 use crate::crontab::Launch;
@@ -61,13 +61,15 @@ impl From<ChildError> for Error {
 pub(super) fn run_as_cron<T: Serialize + DeserializeOwned>(
     launch: &Launch<'_>,
     account: &Account,
+    machine: &Machine,
     console: Console,
     task: impl FnOnce(&mut Session) -> Result<T, Error>,
 ) -> Result<T, Error> {
+    let variables = account.variables(machine.variables_of(launch));
     let (reader, writer) = io::pipe()?;
     let (child, mut reader) = fork::spawn(c"dblock", reader, move |mask| {
         mask.thread_set_mask()?;
-        let result = imitate_cron(launch, account).and_then(|()| {
+        let result = imitate_cron(account, &variables).and_then(|()| {
             let mut session = Session::from_store_args(None, Sources::new(&launch.store));
             session.console = console;
             task(&mut session)
@@ -87,7 +89,7 @@ pub(super) fn run_as_cron<T: Serialize + DeserializeOwned>(
 }
 
 /// Gives this process the session, user, directory and variables of a cron job.
-fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
+fn imitate_cron(account: &Account, variables: &[(&str, OsString)]) -> Result<(), Error> {
     unistd::setsid()?;
     unistd::dup2_stdin(File::open("/dev/null")?)?;
     if let Some(user) = &account.user
@@ -100,7 +102,6 @@ fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
     // user, which clears the parent-death signal.
     set_pdeathsig(Signal::SIGKILL)?;
 
-    let variables = account.variables(launch.variables());
     let home = match variables.iter().rfind(|(name, _)| *name == "HOME") {
         Some((_, home)) => home.clone(),
         None => OsString::new(),
@@ -108,7 +109,7 @@ fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
     // Debian's cron runs a job even if the user's home directory is missing.
     std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/"))?;
 
-    account::replace_environment(&variables);
+    account::replace_environment(variables);
     Ok(())
 }
 

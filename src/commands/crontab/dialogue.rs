@@ -221,6 +221,16 @@ impl Dialogue {
         self.choose("Add that line?", [("yes", true), ("no", false)])
     }
 
+    /// Says who would get all alerts, in a crontab whose jobs have several recipients.
+    pub(super) fn explain_sole_recipient(self, recipient: &str) {
+        self.blank_line();
+        self.ignoring_quiet_option().say(&format!(
+            "this crontab has several MAILTO settings, but a single 'dblock alert' line sends \
+             the alerts for all jobs to {recipient}. To alert the others too, copy that line \
+             below their MAILTO, and use --match to choose their jobs; see 'man dblock-alert'"
+        ));
+    }
+
     /// Says why the crontab gets no line for `dblock alert`.
     pub(super) fn explain_missing_alert(self, why: &str) {
         self.blank_line();

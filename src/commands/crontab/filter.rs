@@ -2,30 +2,26 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, IsTerminal as _, Read};
-use std::os::fd::AsFd as _;
+use std::io;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Error, anyhow};
 
 use super::declare;
-use super::input::{Input, advice_to_pass_crontab_file};
+use super::input::{Input, SIZE_MAX, advice_to_pass_crontab_file};
 use super::inspection::NOT_ONLY_CRON;
 use super::install::back_up_crontab_if_piped;
 use super::machine::Machine;
 use super::options::{convert_options, program_path};
+use super::source::{copy_stdin_to_stdout, open_input};
 use crate::cli::{self, CrontabArgs, CrontabFormat};
 use crate::commands::session::Session;
-use crate::config::{self, ConfigError};
+use crate::config;
 use crate::crontab::{self, KeyDoubt, LineNote, Mode, StoredJobs, Table};
 use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
-use crate::system::clock;
-
-/// After an error, how long to wait for a crontab on standard input. None may ever come.
-const INPUT_WAIT: Duration = Duration::from_secs(5);
+use crate::system::shell::quote;
 
 /// Prints the converted crontab, or with `--undo` the restored one. After an error, or even a panic,
 /// it prints the input instead.
@@ -47,8 +43,12 @@ pub(super) fn run_filter(
         Err(error) => {
             // Print the input unchanged, or `| crontab -` would install an empty crontab.
             output::print_or_fail(&original)?;
-            // The read may have stopped early, for example at the size limit.
-            io::copy(&mut source, &mut io::stdout())?;
+            // The read may have stopped at the size limit. Binary data is no crontab, and may
+            // never end, as with `cat /dev/zero |`.
+            let is_huge_and_binary = original.len() as u64 > SIZE_MAX && original.contains(&0);
+            if !is_huge_and_binary {
+                io::copy(&mut source, &mut io::stdout())?;
+            }
             Err(error.context("the crontab is unchanged"))
         }
     }
@@ -93,40 +93,6 @@ fn file_argument(args: &[OsString]) -> Option<&Path> {
     None
 }
 
-/// Copies standard input to standard output, unless it is a terminal or silent for `INPUT_WAIT`.
-fn copy_stdin_to_stdout() {
-    let mut input = io::stdin();
-    if !input.is_terminal() && clock::await_readable(&[input.as_fd()], INPUT_WAIT) == Ok(true) {
-        io::copy(&mut input, &mut io::stdout()).ok();
-    }
-}
-
-/// Opens the named file, or else standard input, which must not be a terminal.
-pub(super) fn open_input(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
-    let Some(path) = file else {
-        if io::stdin().is_terminal() {
-            let why = "no crontab file was given; specify one, or add --install to change your \
-                own crontab";
-            return Err(ConfigError::Usage(why.to_owned()));
-        }
-        return Ok(Box::new(io::stdin()));
-    };
-
-    let error = match fs::File::open(path) {
-        Ok(_) if path.is_dir() => io::ErrorKind::IsADirectory.into(),
-        Ok(file) => return Ok(Box::new(file)),
-        Err(error) => error,
-    };
-
-    // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`. The crontab is then
-    // on standard input, and has to reach the next command.
-    copy_stdin_to_stdout();
-    Err(ConfigError::Config(format!(
-        "cannot read {}: {error}",
-        path.display()
-    )))
-}
-
 /// Returns the new crontab in the encoding of the input and the exit status, and prints the notes
 /// and warnings about it. With `--declare`, it also declares the jobs to the store.
 fn convert_or_undo(
@@ -148,10 +114,15 @@ fn convert_or_undo(
     };
     let new_crontab = input.encode(&rewrite.text)?;
     let new_table = Table::read(&rewrite.text, Some(table.format), &machine);
+    if let Ok(new_table) = &new_table {
+        input.check_generated_keys(&table, new_table)?;
+    }
 
     let mut messages: Vec<_> = rewrite
         .notes
         .iter()
+        // With --declare, people often discard the output, so nothing may have been corrected.
+        .filter(|note| !(args.declare && rewrite.corrections.contains_key(note)))
         .map(|note| input.describe(note))
         .collect();
     if let Ok(new_table) = &new_table
@@ -161,6 +132,9 @@ fn convert_or_undo(
             for note in crontab::check_shared_flocks(new_table, &machine, |line| line) {
                 messages.push(format!("warning: {}", input.describe(&note)));
             }
+        }
+        for note in crontab::check_refused_lines(new_table, &machine) {
+            messages.push(format!("warning: {}", input.describe(&note)));
         }
         for advice in crontab::collect_advice(new_table, &machine) {
             let note = advice.to_line_note();
@@ -180,10 +154,18 @@ fn convert_or_undo(
     for note in &rewrite.new_keys {
         console.warn(&input.describe(note));
     }
+    if args.declare {
+        for (note, every) in &rewrite.corrections {
+            console.warn(&describe_pending_correction(input, note.line, every));
+        }
+    }
 
+    let has_new_job = new_table
+        .as_ref()
+        .is_ok_and(|new| new.count_locked_jobs() > table.count_locked_jobs());
     if rewrite.text == input.text {
         console.notice(&"nothing to change");
-    } else if !args.undo {
+    } else if !args.undo && (has_new_job || !args.declare) {
         warn_of_missing_store(console, args, input, new_table.as_ref().ok(), &machine);
         console.notice(
             &"each converted job now runs on only one host; put '# dblock: skip' above a job to \
@@ -218,6 +200,21 @@ fn report_undecided_lines(
             the comments to the original, and convert it again",
     );
     Status::Undecided.into()
+}
+
+/// Says that the store now has an entry's right times, but the crontab does not.
+fn describe_pending_correction(input: &Input<'_>, line: usize, every: &str) -> String {
+    let mut install = "dblock crontab --install".to_owned();
+    if let Some(path) = input.file {
+        install += &format!(" {}", quote(&path.to_string_lossy()));
+    }
+
+    let text = format!(
+        "warning: the crontab still needs to be corrected, because this entry's --every differs \
+         from its times, and its next run would undo this declaration; on every host, edit the \
+         entry to use --every '{every}', or run: {install}"
+    );
+    input.describe(&LineNote::new(line, text))
 }
 
 /// Warns if the lines of a converted crontab would find no store when cron runs them.

@@ -5,14 +5,15 @@ use std::path::Path;
 
 use anyhow::{Context as _, Error};
 
-use super::machine::{self, Machine};
+use super::busybox::has_busybox;
+use super::machine::Machine;
 use crate::cli::{CrontabArgs, CrontabFormat as Format};
 use crate::config::{self, ConfigError};
-use crate::crontab::{LineNote, NameLookup as _, Table};
+use crate::crontab::{self, LineNote, NameLookup as _, Table};
 use crate::masking;
 
 /// The largest crontab, in bytes.
-const SIZE_MAX: u64 = 4 << 20;
+pub(super) const SIZE_MAX: u64 = 4 << 20;
 
 pub(super) struct Input<'a> {
     pub file: Option<&'a Path>,
@@ -57,6 +58,35 @@ impl<'a> Input<'a> {
         bytes.context("the crontab has to be saved as UTF-8 before it can be converted")
     }
 
+    /// Fails if a conversion from `old` to `new` has generated a key from UTF-8 that was read as
+    /// Latin-1. A host whose file is all UTF-8 would give the same job another key.
+    pub(super) fn check_generated_keys(
+        &self,
+        old: &Table<'_>,
+        new: &Table<'_>,
+    ) -> Result<(), Error> {
+        if !self.is_latin {
+            return Ok(());
+        }
+
+        let bytes = self.encode(&self.text)?;
+        let lines: Vec<_> = bytes.split(|byte| *byte == b'\n').collect();
+        let affected_job = crontab::lines_with_generated_key(old, new)
+            .into_iter()
+            .find(|line| has_multibyte_utf8(lines[line - 1]));
+        let not_utf8 = lines.iter().position(|line| str::from_utf8(line).is_err());
+        let (Some(job), Some(index)) = (affected_job, not_utf8) else {
+            return Ok(());
+        };
+
+        let text = format!(
+            "this line is not UTF-8, so the job on line {job} could get a different key here than \
+             on other hosts, and run twice; save this line as UTF-8; if the job \
+             already has a key, keep it by putting '# dblock: --key KEY' above the job"
+        );
+        Err(self.error_for(&LineNote::new(index + 1, text)).into())
+    }
+
     pub(super) fn parse_table(
         &self,
         args: &CrontabArgs,
@@ -65,7 +95,7 @@ impl<'a> Input<'a> {
         let is_of_a_user = self.file.is_none() || self.spool_user(machine).is_some();
         let format = if self.system_file_name().is_some() {
             Some(Format::System)
-        } else if machine::has_busybox() {
+        } else if has_busybox() {
             Some(Format::Busybox)
         } else if is_of_a_user && args.install {
             Some(Format::User)
@@ -82,7 +112,7 @@ impl<'a> Input<'a> {
     pub(super) fn is_ignored_by_cron(&self) -> bool {
         let path = self.file.and_then(|file| std::path::absolute(file).ok());
         let is_installed = path.is_some_and(|path| path.starts_with("/etc"));
-        is_installed && self.system_file_name().is_some() && machine::has_busybox()
+        is_installed && self.system_file_name().is_some() && has_busybox()
     }
 
     /// Returns the file's name, if it is /etc/crontab or lies in a cron.d.
@@ -132,6 +162,10 @@ impl<'a> Input<'a> {
     pub(super) fn error_for(&self, note: &LineNote) -> ConfigError {
         ConfigError::Config(self.describe(note))
     }
+}
+
+fn has_multibyte_utf8(line: &[u8]) -> bool {
+    line.utf8_chunks().any(|chunk| !chunk.valid().is_ascii())
 }
 
 /// Returns the advice for a standard input without jobs. `crontab -l` does not list those of the system.

@@ -171,7 +171,7 @@ impl Stores<'_> {
         keys: &[&Key],
     ) -> Result<Findings, Error> {
         let file = self.machine.file_for_settings(launch.user);
-        run_as_cron(launch, account, self.console, |session| {
+        run_as_cron(launch, account, self.machine, self.console, |session| {
             examine_store(session, launch, keys, &self.declarer)
                 .map_err(|error| with_advice_for_cron(error, account, file))
         })
@@ -203,7 +203,14 @@ impl Stores<'_> {
             fork::redirect_streams_to_null();
             task(session)
         };
-        run_as_cron(&self.fallback, &account, self.console, in_silence).ok()
+        run_as_cron(
+            &self.fallback,
+            &account,
+            self.machine,
+            self.console,
+            in_silence,
+        )
+        .ok()
     }
 
     /// Declares the jobs and stores the new answers. Returns the number of jobs.
@@ -220,13 +227,19 @@ impl Stores<'_> {
 
         let mut count = 0;
         for (launch, indices) in launches {
-            run_as_cron(launch, &self.account(launch)?, self.console, |session| {
-                // The inspection has printed the warnings about the settings.
-                fork::redirect_streams_to_null();
-                let own = indices.iter().map(|index| &jobs[*index]);
-                declare::declare(session, own, &self.declarer)?;
-                self.store_answers(session, answers)
-            })?;
+            run_as_cron(
+                launch,
+                &self.account(launch)?,
+                self.machine,
+                self.console,
+                |session| {
+                    // The inspection has printed the warnings about the settings.
+                    fork::redirect_streams_to_null();
+                    let own = indices.iter().map(|index| &jobs[*index]);
+                    declare::declare(session, own, &self.declarer)?;
+                    self.store_answers(session, answers)
+                },
+            )?;
             count += indices.len();
         }
         Ok(count)

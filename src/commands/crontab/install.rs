@@ -15,6 +15,7 @@ use super::input::Input;
 use super::inspection::Stores;
 use super::installer::Installer;
 use super::machine::Machine;
+use super::source::is_unsuitable_device;
 use super::target::{Target, back_up, back_up_own_crontab};
 use crate::cli::CrontabArgs;
 use crate::commands::destination::stdout_screen;
@@ -24,6 +25,7 @@ use crate::exit::Exit;
 use crate::output::screen::{max_width, wrapped};
 use crate::output::{self, Console};
 use crate::system::clock;
+use crate::system::shell::quote;
 
 const UNCHANGED: &str = "the crontab is unchanged";
 
@@ -39,7 +41,9 @@ pub(super) fn install(
     let names_standard_input = args.file.is_some() && file.is_none();
     if names_standard_input || is_used_as_filter() {
         // The next command of the pipe would install whatever dblock prints.
-        io::copy(&mut io::stdin(), &mut io::stdout())?;
+        if !is_unsuitable_device(&io::stdin()) {
+            io::copy(&mut io::stdin(), &mut io::stdout())?;
+        }
         let why =
             "--install reads and installs the crontab by itself; do not pipe anything into it";
         return Err(Error::new(ConfigError::Usage(why.to_owned())).context(UNCHANGED));
@@ -166,7 +170,7 @@ fn install_crontab(
             installer.dialogue.confirm(unlocks_a_job)?;
         }
         let new = input.encode(&plan.text)?;
-        *outcome = Some(back_up_and_replace(target, &name, &old, &new)?);
+        back_up_and_replace(target, &name, &old, &new, outcome)?;
     }
 
     installer.dialogue.blank_line();
@@ -182,13 +186,14 @@ fn install_crontab(
     Ok(())
 }
 
-/// Replaces a crontab after saving it, and returns what to say about that.
+/// Replaces a crontab after saving it. Sets `outcome` if the crontab has changed.
 fn back_up_and_replace(
     target: Target<'_>,
     name: &str,
     old: &[u8],
     new: &[u8],
-) -> Result<String, ConfigError> {
+    outcome: &mut Option<String>,
+) -> Result<(), ConfigError> {
     // The questions may have taken a long time.
     if target.read()? != old {
         let why = "dblock did not replace it, because someone else edited it in the meantime; run \
@@ -198,9 +203,27 @@ fn back_up_and_replace(
 
     let backup = back_up(name, old)?;
     target.replace(new)?;
-    Ok(format!(
-        "{}; the previous version is saved in {}",
-        target.success_message(),
-        backup.display()
-    ))
+    let backup = backup.to_string_lossy();
+    let saved = format!("the previous version is saved in {backup}");
+    // dblock writes a file itself, so it sees every error.
+    if matches!(target, Target::File(_)) || target.holds(new) {
+        *outcome = Some(format!("{}; {saved}", target.success_message()));
+        return Ok(());
+    }
+
+    let failure = "'crontab -' reported success, but did not save the new crontab in full";
+    // The old version may fit, since the failed attempt has freed its space.
+    let is_restored = target.holds(old) || (target.replace(old).is_ok() && target.holds(old));
+    if is_restored {
+        return Err(ConfigError::Config(format!(
+            "{failure}; check whether the disk is full, and run this command again; {saved}"
+        )));
+    }
+
+    *outcome = Some("the crontab is damaged, and its jobs may not run".to_owned());
+    Err(ConfigError::Config(format!(
+        "{failure}; check whether the disk is full, and then restore the previous version with: \
+         crontab {}",
+        quote(&backup)
+    )))
 }

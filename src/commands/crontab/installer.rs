@@ -462,10 +462,16 @@ impl Installer<'_> {
             return Ok(additions);
         }
         match converted.alert_offer() {
-            Some(AlertOffer::Line(line)) => {
+            Some(AlertOffer::Line {
+                addition,
+                sole_recipient,
+            }) => {
+                if let Some(recipient) = sole_recipient {
+                    self.dialogue.explain_sole_recipient(&recipient);
+                }
                 let ask = || self.dialogue.wants_alerts(machine::can_send_mail());
                 if replies.adopt_or_ask(|conversion| &mut conversion.alert, ask)? {
-                    additions.push(line);
+                    additions.push(addition);
                 }
             }
             Some(AlertOffer::WouldReachNobody { why }) => self.dialogue.explain_missing_alert(why),
@@ -590,6 +596,7 @@ impl Installer<'_> {
     fn warn_of_mistakes(&self, draft: &Draft, proposals: &[Proposal]) -> Result<(), Error> {
         let table = self.parse_table(&draft.text)?;
         let mut notes = crontab::find_mistakes(&table, self.machine);
+        notes.extend(crontab::check_refused_lines(&table, self.machine));
         for note in &mut notes {
             note.line = draft.original_line(note.line);
         }
@@ -665,10 +672,14 @@ impl Installer<'_> {
         Ok(Candidate { draft, inspection })
     }
 
-    fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {
-        answers
+    fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, Error> {
+        let draft = answers
             .apply(&self.table, options, self.machine)
-            .map_err(|note| self.input.error_for(&note))
+            .map_err(|note| self.input.error_for(&note))?;
+
+        let converted = self.parse_table(&draft.text)?;
+        self.input.check_generated_keys(&self.table, &converted)?;
+        Ok(draft)
     }
 
     fn parse_table<'text>(&self, text: &'text str) -> Result<Table<'text>, ConfigError> {

@@ -1,5 +1,6 @@
 //! What cron would find on this machine.
 
+use std::cell::OnceCell;
 use std::ffi::{CString, OsString};
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -9,10 +10,13 @@ use std::time::Duration;
 
 use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
+use super::busybox::{self, has_busybox};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::commands::settings_check;
 use crate::config::{self, ConfigError, FileCache, Sources};
-use crate::crontab::{self, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
+use crate::crontab::{
+    self, BusyBoxCron, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table,
+};
 use crate::job::child;
 use crate::lock::Key;
 use crate::store::{self, Requirement};
@@ -27,6 +31,7 @@ pub(in crate::commands) struct Machine {
     store: StoreArgs,
     name: String,
     files: FileCache,
+    busybox: OnceCell<BusyBoxCron>,
     /// The user that runs lines without a user field, if different from the caller.
     pub(super) owner: Option<String>,
 }
@@ -60,6 +65,7 @@ impl Machine {
             store: store.clone(),
             name: config::claimant(&[], None).host,
             files: FileCache::default(),
+            busybox: OnceCell::new(),
             owner: None,
         }
     }
@@ -111,6 +117,17 @@ impl Machine {
         Some(Account { name, home, user })
     }
 
+    /// Returns the variables that cron gives to a line, apart from those of its account.
+    pub(super) fn variables_of<'a>(&'a self, launch: &Launch<'a>) -> Vec<(&'a str, &'a str)> {
+        let mut variables = launch.variables();
+        if launch.format == Format::Busybox {
+            let path_line = variables.extract_if(.., |(name, _)| *name == "PATH").last();
+            let path = self.busybox().path_of_job(path_line.map(|(_, path)| path));
+            variables.push(("PATH", path));
+        }
+        variables
+    }
+
     /// Returns the sources of the settings that a line's dblock would have.
     fn sources(&self, launch: &Launch<'_>) -> Option<Sources> {
         // The crontab may be meant for another machine, which has other users.
@@ -142,11 +159,6 @@ impl Machine {
 pub(super) fn belongs_to_caller(path: &Path) -> bool {
     path.metadata()
         .is_ok_and(|metadata| metadata.uid() == geteuid().as_raw())
-}
-
-/// Returns whether the machine's cron is that of BusyBox.
-pub(super) fn has_busybox() -> bool {
-    fs::canonicalize("/usr/sbin/crond").is_ok_and(|path| path.ends_with("busybox"))
 }
 
 /// Returns whether the machine has `sendmail`, which cron needs to send mail.
@@ -182,6 +194,15 @@ impl NameLookup for Machine {
 impl CronHost for Machine {
     fn name(&self) -> &str {
         &self.name
+    }
+
+    fn has_debian_cron(&self) -> bool {
+        // Debian's daemon is named cron. Those of cronie and BusyBox are named crond.
+        Path::new("/etc/debian_version").exists() && !is_program(Path::new("/usr/sbin/crond"))
+    }
+
+    fn busybox(&self) -> &BusyBoxCron {
+        self.busybox.get_or_init(busybox::inspect)
     }
 
     fn is_dash(&self, shell: &str, path: &str) -> bool {

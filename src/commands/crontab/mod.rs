@@ -3,13 +3,15 @@
 //! | file | contents |
 //! |---|---|
 //! | `filter.rs`, `check.rs`, `install.rs` | the three forms of the command |
-//! | `input.rs`, `options.rs`, `machine.rs` | what they all work with |
+//! | `source.rs`, `input.rs`, `options.rs` | what they all work with |
+//! | `machine.rs`, `busybox.rs` | what cron would find on this machine |
 //! | `declare.rs` | the declaration of the jobs |
 //! | `installer.rs`, `dialogue.rs` | the steps of `--install`, and its questions |
 //! | `inspection.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
 //! | `target.rs` | how it replaces a crontab |
 
 mod as_cron;
+mod busybox;
 mod check;
 mod declare;
 mod dialogue;
@@ -21,6 +23,7 @@ mod installer;
 pub(super) mod machine;
 mod options;
 mod plain_jobs;
+mod source;
 mod target;
 
 use std::path::Path;
@@ -38,7 +41,7 @@ pub(super) fn crontab(session: Session, args: &CrontabArgs) -> Result<Exit, Erro
     if args.install {
         install::install(session.console, args, file)
     } else if args.check {
-        let input = Input::read(file, filter::open_input(file)?, &mut Vec::new())?;
+        let input = Input::read(file, source::open_input(file)?, &mut Vec::new())?;
         check::check(session.console, args, &input)
     } else {
         filter::run_filter(session, args, file)

@@ -62,6 +62,13 @@ impl Target<'_> {
         }
     }
 
+    /// Returns whether the crontab now has this text. On a full disk, BusyBox's crontab(1) installs
+    /// only a part of it, or nothing, and still exits with 0.
+    pub(super) fn holds(self, text: &[u8]) -> bool {
+        // With CRONTAB_NOHEADER=N, Debian's crontab(1) lists a header of its own first.
+        self.read().is_ok_and(|installed| installed.ends_with(text))
+    }
+
     /// Replaces the crontab atomically. After an error, the crontab is unchanged.
     pub(super) fn replace(self, text: &[u8]) -> Result<(), ConfigError> {
         match self {

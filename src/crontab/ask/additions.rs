@@ -16,17 +16,23 @@ pub(crate) struct Addition {
 
 /// What can be done for a crontab that lacks `dblock alert`.
 pub(crate) enum AlertOffer {
-    Line(Addition),
-    /// `MAILTO` has no recipient where the line would stand.
-    WouldReachNobody {
-        why: &'static str,
+    Line {
+        addition: Addition,
+        /// Who would get the alerts for all jobs, if the crontab has several recipients.
+        sole_recipient: Option<String>,
     },
+    /// `MAILTO` has no recipient where the line would stand.
+    WouldReachNobody { why: &'static str },
 }
 
 impl Table<'_> {
     /// Returns whether a scheduled job is under the lock.
     pub(crate) fn has_locked_job(&self) -> bool {
         self.scheduled_lines().next().is_some()
+    }
+
+    pub(crate) fn count_locked_jobs(&self) -> usize {
+        self.scheduled_lines().count()
     }
 
     /// Returns the line that makes all jobs prefer a host, unless the crontab has a preference or its
@@ -72,10 +78,19 @@ impl Table<'_> {
             words.push(option.text_without_cluster(job.command));
         }
 
-        Some(AlertOffer::Line(Addition {
-            text: words.join(" "),
-            after: job.line,
-        }))
+        let mailto = job.variables.get("MAILTO");
+        let has_other_recipient = self
+            .jobs
+            .iter()
+            .any(|other| other.variables.get("MAILTO") != mailto);
+        let recipient = mailto.or(job.user).unwrap_or("the crontab's owner");
+        Some(AlertOffer::Line {
+            addition: Addition {
+                text: words.join(" "),
+                after: job.line,
+            },
+            sole_recipient: has_other_recipient.then(|| recipient.to_owned()),
+        })
     }
 
     /// Returns the text with these lines added.

@@ -11,8 +11,9 @@ use super::date_tests::check_date_tests_under_lock;
 use super::host_checks::advice_on_host_check;
 use super::passwords::check_mailed_passwords;
 use super::preferences::check_preferred_hosts;
+use super::recipients::check_shared_recipients;
+use super::refusals::{advice_on_variables, check_time_fields};
 use super::status::check_hidden_statuses;
-use super::variables::check_refused_variables;
 use crate::cli::{self, OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::{Advice, LineNote};
@@ -37,10 +38,11 @@ pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advi
         .filter_map(|job| advice_on_host_check(job, &named));
 
     let notes = check_alert_delivery(table)
-        .chain(check_refused_variables(table))
+        .chain(check_shared_recipients(table))
+        .chain(advice_on_variables(table, host))
         .chain(check_mailed_passwords(table))
         .chain(check_preferred_hosts(table, host))
-        .chain(check_unreadable_times(table))
+        .chain(check_unreadable_times(table, host))
         .chain(check_stray_comments(table))
         .chain(check_ignored_zones(table))
         .chain(check_options_without_every(table))
@@ -86,12 +88,16 @@ fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNo
     })
 }
 
-fn check_unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+fn check_unreadable_times<'a>(
+    table: &'a Table<'_>,
+    host: &'a dyn CronHost,
+) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let why = times_of(job).err()?.text;
         let is_reported_as_mistake =
             LockedCommand::parse(job).is_some_and(|locked| locked.option("every").is_some());
-        if is_reported_as_mistake {
+        let is_reported_as_refused = !check_time_fields(job, host).is_empty();
+        if is_reported_as_mistake || is_reported_as_refused {
             return None;
         }
         Some(job.note(format!("{why}; cron may refuse the whole crontab")))

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::calls::{has_process_substitution, mistake_in_call};
 use super::date_tests::check_starts_before_date_tests;
-use crate::crontab::host::{CronHost, StoreSetting};
+use crate::crontab::host::{CronHost, StoreSetting, path_of_job};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::directives::{NamedKeys, named_keys};
@@ -69,8 +69,8 @@ fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Opt
 /// Returns why a line's dblock would not start, or could not log in.
 fn why_cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
     let program = &job.tokens[position_of_dblock(&job.tokens)?].text;
-    if !program.contains(['$', '~']) && !host.finds_program(program, job.path()) {
-        let path = job.path();
+    let path = path_of_job(job, host);
+    if !program.contains(['$', '~']) && !host.finds_program(program, path) {
         return Some(job.note(format!(
             "cron cannot find {program} with PATH={path}; use the full path to the program"
         )));

@@ -7,7 +7,8 @@
 //! | `advice.rs` | what it only mentions, even then |
 //! | `settings.rs` | the advice on the configuration file, and on a job that each host may run in turn |
 //! | `status/`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
-//! | `host_checks.rs`, `variables.rs` | the advice on a check that may choose the host, and on a variable that cron refuses |
+//! | `refusals.rs`, `time_fields.rs` | the lines for which cron may ignore the whole crontab |
+//! | `host_checks.rs`, `recipients.rs` | the advice on a check that may choose the host, and on alert entries that share a recipient |
 //! | `date_tests.rs` | a date test under the lock, or in front of an entry that starts too rarely |
 //! | `scripts.rs` | the scripts and groups around a job, which `status/` and `host_checks.rs` look at |
 //! | `skips.rs` | what the rest of a line does on a host that skips the job |
@@ -23,9 +24,11 @@ pub(super) mod host_checks;
 pub(super) mod mistakes;
 mod passwords;
 mod preferences;
+mod recipients;
+pub(super) mod refusals;
 pub(super) mod review;
 mod scripts;
 pub(super) mod settings;
 pub(super) mod skips;
 pub(super) mod status;
-mod variables;
+mod time_fields;

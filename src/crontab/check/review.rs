@@ -3,15 +3,18 @@
 use std::collections::{HashMap, HashSet};
 use std::mem::discriminant;
 
+use super::refusals::check_refused_lines;
+use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{
     CronHost, ShellRequirement, StoreSetting, shell_requirement, withheld_password,
 };
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::{Doubt, find_doubts};
 use crate::crontab::note::LineNote;
+use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::command::can_run_without_shell;
 use crate::crontab::read::directives::{named_keys, options_in_comment};
-use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::job_line::{JobLine, SYSTEM_PATH};
 use crate::crontab::read::launch::Launch;
 use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
 use crate::crontab::read::naming;
@@ -23,8 +26,10 @@ use crate::crontab::write::remedies;
 /// Returns the mentions, in the order of their lines.
 pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut mentions = table.warnings.clone();
+    mentions.extend(check_refused_lines(table, host));
     mentions.extend(check_missing_settings(table, host));
     for job in &table.jobs {
+        mentions.extend(check_ignored_path_line(job, host));
         match options_in_comment(job) {
             Ok(_) => {
                 mentions.extend(check_missing_user(job, host).or_else(|| check_missing_lock(job)))
@@ -72,6 +77,27 @@ pub(crate) fn check_missing_settings(table: &Table<'_>, host: &dyn CronHost) -> 
         }
     }
     None
+}
+
+/// Returns a note on a line that seems to rely on a `PATH=` line which BusyBox ignores. It works
+/// only as long as crond itself is started with an unusual `PATH`.
+fn check_ignored_path_line(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    if job.format != Format::Busybox || host.busybox().obeys_path_line != Some(false) {
+        return None;
+    }
+
+    let program = &job.tokens[position_of_dblock(&job.tokens)?].text;
+    let is_found_in = |path| host.finds_program(program, path);
+    let relies_on_line = is_found_in(job.variable("PATH")?) && !is_found_in(SYSTEM_PATH);
+    let is_reported_as_mistake = !is_found_in(&host.busybox().inherited_path);
+    if !relies_on_line || is_reported_as_mistake {
+        return None;
+    }
+
+    Some(job.note(format!(
+        "BusyBox's crond ignores a PATH line before version 1.36, so it may not find {program}; \
+         use the full path to the program"
+    )))
 }
 
 /// Returns a note on a line of dblock that was copied from a user's crontab into /etc/cron.d.

@@ -29,7 +29,13 @@ pub(in crate::crontab) fn mentions_alert(job: &JobLine<'_>) -> bool {
 pub(in crate::crontab) fn why_mail_reaches_nobody(job: &JobLine<'_>) -> Option<&'static str> {
     // Debian's cron and cronie log "UNSAFE" for any other character, and send nothing.
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "@!:%-.,_+=/".contains(c);
-    match job.variables.get("MAILTO")?.trim() {
+    let Some(list) = job.variables.get("MAILTO") else {
+        // Other crons mail the crontab's user.
+        return (job.format == Format::Busybox)
+            .then_some("there is no MAILTO=ADDRESS line, which BusyBox's crond requires");
+    };
+
+    match list.trim() {
         "" => Some("MAILTO is empty"),
         "/dev/null" => Some("MAILTO is /dev/null"),
         list if job.format == Format::Busybox || list.contains('$') => None,
@@ -71,6 +77,33 @@ pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<
         return Some(Discarded::MailOnlyOnFailure);
     }
     None
+}
+
+/// For an entry whose alerts cron mails, and which does not name its recipient, returns the values
+/// of the options that choose its store and its keys.
+pub(in crate::crontab) fn mailed_alerts_without_name<'a>(
+    job: &'a JobLine<'_>,
+) -> Option<[Option<&'a str>; 3]> {
+    let rest = tokens_after_alert(job)?;
+    let sets_mailto = job
+        .tokens
+        .iter()
+        .any(|word| word.text.starts_with("MAILTO="));
+    let is_named = sets_mailto || option_value(rest, "--name").is_some();
+    if is_named || rest.iter().any(may_deliver_alerts) {
+        return None;
+    }
+    Some(["--url", "--config", "--match"].map(|name| option_value(rest, name)))
+}
+
+fn option_value<'a>(words: &'a [ShellToken], name: &str) -> Option<&'a str> {
+    let at = words
+        .iter()
+        .position(|word| word.text.split('=').next() == Some(name))?;
+    match words[at].text.split_once('=') {
+        Some((_, value)) => Some(value),
+        None => Some(&words.get(at + 1)?.text),
+    }
 }
 
 /// Returns whether a token after `dblock alert` may send the alerts by other means than cron's mail.

@@ -10,6 +10,12 @@ use crate::crontab::note::LineNote;
 pub(crate) const DEFAULT_SHELL: &str = "/bin/sh";
 pub(crate) const DEFAULT_PATH: &str = "/usr/bin:/bin";
 
+/// The `PATH` that init systems and container images usually give to a daemon.
+pub(crate) const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The longest command that Debian's cron accepts, in bytes.
+pub(in crate::crontab) const COMMAND_MAX: usize = 998;
+
 pub(super) const BLANKS: [char; 2] = [' ', '\t'];
 
 /// A line with a job. It consists of `head`, `command` and `tail`.

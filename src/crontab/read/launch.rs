@@ -36,7 +36,7 @@ pub(crate) struct Launch<'a> {
     /// Whether the line has `--once`, `--order` or `--at-most-once`.
     pub needs_durable_record: bool,
     variables: Variables<'a>,
-    format: Format,
+    pub format: Format,
 }
 
 impl<'a> Launch<'a> {

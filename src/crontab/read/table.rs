@@ -9,6 +9,10 @@ use super::variables::{Assignments, Variables};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
 
+/// The longest line, in bytes. Cron passes a command to the shell as one argument, and this is
+/// Linux's limit for that: see execve(2).
+const LINE_MAX: usize = 128 << 10;
+
 /// What it takes to tell a user from a program.
 pub(crate) trait NameLookup {
     fn has_user(&self, name: &str) -> bool;
@@ -54,7 +58,8 @@ impl<'a> Table<'a> {
 
     fn parse(text: &'a str, format: Format) -> Result<Self, LineNote> {
         let lines: Vec<_> = text.split_inclusive('\n').collect();
-        let assignments = Rc::new(parse_assignments(&lines));
+        check_line_lengths(&lines)?;
+        let assignments = Rc::new(parse_assignments(&lines, format));
 
         let mut reader = TableReader::default();
         for (line, whole) in (1..).zip(&lines) {
@@ -71,7 +76,7 @@ impl<'a> Table<'a> {
             } else if !content.is_empty() && parse_variable(content).is_none() {
                 let variables = Variables::at(line, &assignments);
                 let job = JobLine::parse(line, whole, format, variables)
-                    .map_err(|why| LineNote::new(line, why))?;
+                    .map_err(|why| note_on_unreadable_job(line, whole, why))?;
                 reader.add_job(job);
             }
         }
@@ -96,6 +101,29 @@ impl<'a> Table<'a> {
             warnings: reader.warnings,
         })
     }
+}
+
+fn check_line_lengths(lines: &[&str]) -> Result<(), LineNote> {
+    let is_too_long = |line: &&str| line.trim_end_matches('\n').len() > LINE_MAX;
+    let Some(index) = lines.iter().position(is_too_long) else {
+        return Ok(());
+    };
+
+    let text = format!(
+        "this line is longer than the limit of {} KiB; if it is a job, move its command into a \
+         script",
+        LINE_MAX >> 10
+    );
+    Err(LineNote::new(index + 1, text))
+}
+
+/// A no-break space from a web page is invisible in most editors, so name it.
+fn note_on_unreadable_job(line: usize, text: &str, why: &str) -> LineNote {
+    if text.contains('\u{a0}') {
+        let hint = "the line contains a no-break space, so replace that with an ordinary space";
+        return LineNote::new(line, format!("{why}; {hint}"));
+    }
+    LineNote::new(line, why)
 }
 
 fn begins_with_root(job: &JobLine<'_>) -> bool {
@@ -213,9 +241,16 @@ fn trim_line(line: &str) -> &str {
     line.trim_matches([' ', '\t', '\r', '\n', '\u{feff}'])
 }
 
-fn parse_assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
+fn parse_assignments<'a>(lines: &[&'a str], format: Format) -> Assignments<'a> {
     let mut assignments = Assignments::default();
     for (line, name, value) in written_variables(lines) {
+        // BusyBox's crond does not recognise `MAILTO = ADDRESS`.
+        let is_ignored = format == Format::Busybox
+            && name == "MAILTO"
+            && !trim_line(lines[line - 1]).starts_with("MAILTO=");
+        if is_ignored {
+            continue;
+        }
         assignments.add(line, without_quotes(name), without_quotes(value));
     }
     assignments

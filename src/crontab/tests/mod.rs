@@ -5,6 +5,8 @@ mod install;
 mod proportion;
 mod review;
 
+use std::sync::LazyLock;
+
 use super::write::convert::EditedCrontab;
 use super::*;
 use crate::cli::CrontabFormat as Format;
@@ -45,6 +47,18 @@ impl NameLookup for FakeHost {
 impl CronHost for FakeHost {
     fn name(&self) -> &str {
         "web-1.example"
+    }
+
+    fn has_debian_cron(&self) -> bool {
+        false
+    }
+
+    fn busybox(&self) -> &BusyBoxCron {
+        static BUSYBOX: LazyLock<BusyBoxCron> = LazyLock::new(|| BusyBoxCron {
+            obeys_path_line: Some(true),
+            inherited_path: SYSTEM_PATH.to_owned(),
+        });
+        &BUSYBOX
     }
 
     fn is_dash(&self, shell: &str, _: &str) -> bool {

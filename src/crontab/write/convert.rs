@@ -7,14 +7,14 @@ use super::date_tests::{MovableTest, movable_date_tests};
 use super::keys::{JobKey, Keys, restore_date_test};
 use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper, locked_part};
-use crate::crontab::host::CronHost;
+use crate::crontab::host::{CronHost, path_of_job};
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::find_doubts;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::command;
 use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
-use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::job_line::{COMMAND_MAX, JobLine};
 use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
 use crate::crontab::read::scheduled::{ScheduledLine, scheduled_lines_by_job, times_of};
 use crate::crontab::read::shell::{self, ShellToken, quoted};
@@ -22,9 +22,6 @@ use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
 use crate::crontab::read::usage::certain_usage_error;
 use crate::system::shell::{quote, quote_for_any_shell};
-
-/// The longest command that Debian's cron accepts, in bytes.
-const COMMAND_MAX: usize = 998;
 
 /// A changed crontab.
 #[derive(Debug, Default)]
@@ -36,6 +33,8 @@ pub(crate) struct EditedCrontab {
     pub new_keys: Vec<LineNote>,
     /// The lines that are now locked, but may belong on every host. A comment has to decide.
     pub undecided: Vec<LineNote>,
+    /// Those of the `notes` that report a corrected `--every`, each with the new value.
+    pub corrections: BTreeMap<LineNote, String>,
 }
 
 /// The new command of each line that changes.
@@ -47,6 +46,7 @@ struct Changes {
     notes: Vec<LineNote>,
     new_keys: Vec<LineNote>,
     undecided: Vec<LineNote>,
+    corrections: BTreeMap<LineNote, String>,
 }
 
 impl Changes {
@@ -91,6 +91,7 @@ impl Changes {
             notes: self.notes,
             new_keys: self.new_keys,
             undecided: self.undecided,
+            corrections: self.corrections,
         }
     }
 }
@@ -134,12 +135,19 @@ fn edit_again(
         new.is_directive_stray &= mentions_dblock(old);
     }
     let EditedCrontab {
-        text, mut notes, ..
+        text,
+        mut notes,
+        mut corrections,
+        ..
     } = pass(&table)?;
 
     // A line that an earlier pass has changed already has its note.
-    notes.retain(|note| original.lines[note.line - 1] == table.lines[note.line - 1]);
+    let is_untouched =
+        |note: &LineNote| original.lines[note.line - 1] == table.lines[note.line - 1];
+    notes.retain(is_untouched);
+    corrections.retain(|note, _| is_untouched(note));
     edit.notes.extend(notes);
+    edit.corrections.extend(corrections);
 
     let has_changed = text != edit.text;
     edit.text = text;
@@ -340,7 +348,7 @@ fn note_on_first_word(
         && !name.contains(['/', '=', '$'])
         && !command::is_built_in(name)
         && second.text.starts_with(['/', '$']);
-    if !may_be_user || host.finds_program(name, job.path()) {
+    if !may_be_user || host.finds_program(name, path_of_job(job, host)) {
         return None;
     }
 
@@ -403,6 +411,10 @@ fn align_line(
 
     if !job.is_directive_stray {
         wanted.extend(options_in_comment(job)?);
+    }
+
+    if let Some(every) = corrected.or(without_zone) {
+        changes.corrections.insert(job.note(&summary), every);
     }
 
     let command = command_with_options(job, locked, wanted);

@@ -211,6 +211,21 @@ fn command_with_test_under_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>) -
     Some(wrap_in_shell(&original, &original.tokens))
 }
 
+/// Returns the lines of `old` whose jobs have a newly generated key in its conversion, `new`.
+pub(crate) fn lines_with_generated_key(old: &Table<'_>, new: &Table<'_>) -> Vec<usize> {
+    let key_of = |job: &JobLine<'_>| Some(LockedCommand::parse(job)?.value("key")?.to_owned());
+    let mut given_keys = named_keys(old);
+    given_keys.extend(old.jobs.iter().filter_map(key_of));
+
+    // A conversion neither adds nor removes a job.
+    old.jobs
+        .iter()
+        .zip(&new.jobs)
+        .filter(|(_, new)| key_of(new).is_some_and(|key| !given_keys.contains(&key)))
+        .map(|(old, _)| old.line)
+        .collect()
+}
+
 /// Returns whether `name`, which may have a prefix, is one that a conversion could give to the
 /// command with these `tokens`.
 fn ends_with_name_of(name: &str, tokens: &[ShellToken]) -> bool {

@@ -2,7 +2,9 @@
 
 use super::keys::{JobKey, Keys};
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::host::{CronHost, StoreSetting, shell_requirement, withheld_password};
+use crate::crontab::host::{
+    CronHost, StoreSetting, always_finds_program, shell_requirement, withheld_password,
+};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::{self, random_delay};
 use crate::crontab::read::dated_job::DatedJob;
@@ -137,7 +139,7 @@ impl<'a> Wrapper<'a> {
     /// Returns dblock and its options.
     fn dblock_prefix(&self, key: &str) -> String {
         let job = self.job;
-        let program = if self.host.finds_program("dblock", job.path()) {
+        let program = if always_finds_program(job, "dblock", self.host) {
             quote("dblock")
         } else {
             quote(self.options.program)

@@ -13,6 +13,8 @@ use super::running::Running;
 
 /// Where `tests/servers` has unpacked cron and the deployment tools.
 const TOOLS: &str = "DBLOCK_TEST_DEPLOYMENT_TOOLS";
+/// Where it has unpacked only cron and BusyBox, which is a much smaller download.
+const CRON_TOOLS: &str = "DBLOCK_TEST_CRON_TOOLS";
 
 /// Makes the host, prints a line, and waits. It stops at the first error, so that nothing is
 /// written unless the overlays are in place.
@@ -85,10 +87,19 @@ impl CronHost {
     /// Starts a host that sees the folder `shared` as `/run/shared`, and appends its mail to the
     /// file `mail` there. The error says why this machine cannot do that.
     pub(crate) fn boot(name: &str, shared: &Path) -> Result<Self, &'static str> {
+        Self::boot_with(TOOLS, name, shared)
+    }
+
+    /// Like [`Self::boot`], for a host that has Debian's cron and BusyBox, but no deployment tools.
+    pub(crate) fn boot_with_cron_only(name: &str, shared: &Path) -> Result<Self, &'static str> {
+        Self::boot_with(CRON_TOOLS, name, shared)
+    }
+
+    fn boot_with(tools_variable: &str, name: &str, shared: &Path) -> Result<Self, &'static str> {
         if !geteuid().is_root() {
             return Err("only root can make a host");
         }
-        let tools = env::var_os(TOOLS).ok_or("'tests/run deploying' fetches the tools")?;
+        let tools = env::var_os(tools_variable).ok_or("tests/run fetches the tools")?;
         // Nobody knows all that Ansible and Puppet would ask of a network.
         if interfaces(Dblock::shell(LIST_INTERFACES)) != ["lo"] {
             return Err("the tests have no network namespace with only loopback");

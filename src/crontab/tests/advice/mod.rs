@@ -170,16 +170,15 @@ fn a_password_that_cron_would_mail_is_pointed_out_but_not_shown() {
 }
 
 #[test]
-fn times_that_cron_refuses_are_pointed_out_and_are_no_mistake() {
+fn times_that_cron_refuses_get_one_warning_and_are_no_mistake() {
     for text in [
-        "0 24 * * * /opt/job\n",
+        "0 24 * * * dblock alert\n",
         "# dblock: skip\n2 30 * * * /opt/job\n",
     ] {
-        let notes = Vec::from_iter(advice_for(text).into_iter().map(|it| it.note));
-        assert_one_note(&notes, "refuse the whole crontab", text);
         let table = Table::read(text, None, &FakeHost).expect(text);
+        assert_one_note(&review(&table, &FakeHost), "in the hour field", text);
         assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
-        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_eq!(advice_for(text), [], "{text}");
     }
 }
 

@@ -1,12 +1,15 @@
 //! `dblock crontab`: a converted line does on three hosts what the original does on one.
 
+mod corrections;
 mod date_tests;
 mod defaults;
 mod exit_status;
 mod fleet;
+mod input;
 mod install;
 mod keys_of_others;
 mod questions;
+mod real_cron;
 mod undecided;
 
 use std::collections::BTreeMap;

@@ -76,3 +76,24 @@ fn status_names_the_file_to_which_a_failed_job_has_written() {
     );
     assert!(!card.text().contains("--keep-output"), "{}", card.text());
 }
+
+#[test]
+fn install_says_who_gets_all_alerts_if_there_are_several_mailtos() {
+    for (first, is_named) in [("MAILTO=billing", true), ("", true), ("MAILTO=data", false)] {
+        let host = Host::new(&format!(
+            "{first}\n{NIGHTLY}/opt/a\nMAILTO=data\n{NIGHTLY}/opt/b\n"
+        ));
+        let screen = host
+            .shell("yes '' | script -qec 'dblock crontab --install' /dev/null")
+            .run()
+            .code(0);
+
+        let (before, _) = screen
+            .text()
+            .split_once("Add that line?")
+            .expect("an offer");
+        let before = Vec::from_iter(before.split_whitespace()).join(" ");
+        assert_eq!(before.contains("all jobs to data."), is_named, "{before}");
+        assert!(host.read("installed").ends_with("dblock alert\n"));
+    }
+}
