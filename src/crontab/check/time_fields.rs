@@ -174,7 +174,12 @@ impl Field {
     fn equivalent(&self, item: &str) -> Option<String> {
         let spelling = match item.split_once('/') {
             Some(("" | "?", step)) => format!("*/{step}"),
-            Some((first, step)) => format!("{}-{}/{step}", self.value(first)?, self.highest),
+            Some((first, step)) => {
+                let first = self.value(first)?;
+                // A week ends on Saturday, although 7 is another number for Sunday.
+                let last = if *self == WEEKDAY { 6 } else { self.highest };
+                format!("{first}-{}/{step}", last.max(first))
+            }
             None if item == "?" => "*".to_owned(),
             None => {
                 let names: Vec<_> = item.split('-').map(abbreviated).collect();
