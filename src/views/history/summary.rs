@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::durations::{Durations, format_brief_duration};
+use super::durations::Durations;
 use super::timeline::Glyph;
 use crate::lock::{Entry, Key, to_millis};
 use crate::output::format_duration;
@@ -144,7 +144,7 @@ impl Job {
             }
         };
         let duration =
-            |figure: Option<Duration>| figure.map_or("-".to_owned(), format_brief_duration);
+            |figure: Option<Duration>| figure.map_or("-".to_owned(), format_duration);
 
         [
             key.to_string(),
