@@ -6,7 +6,7 @@ use crate::records::ScheduleRow;
 
 impl Row {
     /// Returns whether this is the row that makes a key a scheduled job's.
-    pub(crate) fn is_schedule(self) -> bool {
+    pub(crate) fn holds_schedule(self) -> bool {
         ScheduleRow::from_row(self).is_some()
     }
 }

@@ -33,7 +33,7 @@ impl SqlState {
         self.decision.mark_pending(rows_at_grant);
 
         let may_have_schedule = match rows.map(|rows| rows.read(read_row)) {
-            Some(Ok(rows)) => rows.into_iter().any(|(row, _)| row.is_schedule()),
+            Some(Ok(rows)) => rows.into_iter().any(|(row, _)| row.holds_schedule()),
             Some(Err(_)) | None => true,
         };
         self.run.begin(may_have_schedule);

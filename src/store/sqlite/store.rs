@@ -345,14 +345,14 @@ impl Records for SqliteStore {
         rule: &Rule<'_>,
     ) -> Result<Vec<RuleAnswer>> {
         match amendment {
-            Amendment::Decision => self.transact(Immediate, |tx| Ok(vec![tx.apply(key, &rule)?])),
+            Amendment::Decision => self.transact(Immediate, |tx| Ok(vec![tx.apply(key, rule)?])),
             Amendment::OfSlots(slots) => self.transact(Immediate, |tx| {
                 let now = tx.now();
                 Ok(vec![tx.change_slots(key, slots, |rows| rule(rows, now))?])
             }),
             // If the file has been removed under the job, the end of the run does not create it.
             Amendment::EndOfRun => {
-                self.write_if_exists(Vec::new(), |tx| Ok(vec![tx.apply(key, &rule)?]))
+                self.write_if_exists(Vec::new(), |tx| Ok(vec![tx.apply(key, rule)?]))
             }
         }
     }
