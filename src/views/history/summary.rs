@@ -143,8 +143,7 @@ impl Job {
                 format!("{now} ({:+})", i128::from(now) - i128::from(before))
             }
         };
-        let duration =
-            |figure: Option<Duration>| figure.map_or("-".to_owned(), format_duration);
+        let duration = |figure: Option<Duration>| figure.map_or("-".to_owned(), format_duration);
 
         [
             key.to_string(),

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::{Metric, Sample, format_seconds, format_timestamp, sample};
+use super::format::{Metric, Sample, format_seconds, format_timestamp, sample};
 use crate::health::{Facts, Fleet, Overview};
 use crate::lock::Key;
 use crate::output::text::format_version;

@@ -5,6 +5,7 @@
 //! scheduled jobs, under other names, so that rules on these match no more keys.
 
 mod fleet;
+mod format;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
@@ -12,12 +13,14 @@ use std::fmt::Display;
 use std::time::Duration;
 
 pub(crate) use self::fleet::JOBS_MAX;
+use self::format::{
+    Metric, Sample, format_metrics, format_seconds, format_timestamp, parse_sample, sample,
+};
 use crate::alert::severity_of;
 use crate::health::{AlertSeverity, DiagnosisKind, Facts, Overview};
 use crate::lock::{Grant, Holder, Key};
-use crate::output::text::sanitize;
 use crate::store::RunCounts;
-use crate::system::moment::{AnyTime, HostTime, StoreTime};
+use crate::system::moment::{HostTime, StoreTime};
 
 /// Maximum number of keys that become labels only because they are in trouble.
 const UNNAMED_KEYS_MAX: usize = 100;
@@ -38,12 +41,6 @@ pub(crate) struct NamedKey<'a> {
     pub last_end: Option<StoreTime>,
     pub last_success: Option<StoreTime>,
 }
-
-/// The labels of a series, in braces, and its value.
-type Sample = (String, String);
-
-/// The name of a metric, its help text, and its series.
-type Metric = (&'static str, &'static str, Vec<Sample>);
 
 /// `last_day` has the runs of the last 24 hours, if there is a history.
 pub(crate) fn render(
@@ -76,32 +73,6 @@ pub(crate) fn render_outage(previous: &str, now: HostTime) -> String {
         metrics.push((name, help, last_successes));
     }
     format_metrics(metrics)
-}
-
-/// Reads a line such as `name{key="a"} 1.5`.
-fn parse_sample(line: &str, name: &str) -> Option<Sample> {
-    let (labels, value) = line.strip_prefix(name)?.rsplit_once(' ')?;
-    if !labels.starts_with('{') || value.parse::<f64>().is_err() {
-        return None;
-    }
-    Some((labels.to_owned(), value.to_owned()))
-}
-
-fn format_metrics(metrics: Vec<Metric>) -> String {
-    let mut text = String::new();
-    for (name, help, samples) in metrics {
-        // Only Prometheus' counters may have this suffix.
-        let kind = if name.ends_with("_total") {
-            "counter"
-        } else {
-            "gauge"
-        };
-        text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
-        for (labels, value) in samples {
-            text += &format!("{name}{labels} {value}\n");
-        }
-    }
-    text
 }
 
 fn liveness_metrics(is_up: bool, now: HostTime) -> Vec<Metric> {
@@ -328,38 +299,10 @@ fn samples_per_live_lease(
         .collect()
 }
 
-fn format_seconds(duration: Duration) -> String {
-    format!("{:.3}", duration.as_secs_f64())
-}
-
-fn format_timestamp(at: impl AnyTime) -> String {
-    let millis = at.to_unix_millis();
-    format!("{}.{:03}", millis.div_euclid(1000), millis.rem_euclid(1000))
-}
-
-fn sample(labels: &[(&str, &dyn Display)], value: impl Display) -> Sample {
-    let mut pairs = Vec::new();
-    for (name, text) in labels {
-        let escaped = sanitize(&text.to_string())
-            .replace('\\', r"\\")
-            .replace('"', "\\\"");
-        pairs.push(format!("{name}=\"{escaped}\""));
-    }
-    (format!("{{{}}}", pairs.join(",")), value.to_string())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::health::tests::overview_of;
-
-    #[test]
-    fn labels_are_escaped() {
-        assert_eq!(
-            sample(&[("key", &"a\"b\\c\nd")], 1).0,
-            r#"{key="a\"b\\c d"}"#
-        );
-    }
 
     #[test]
     fn without_keys_there_are_totals_only() {
