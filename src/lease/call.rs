@@ -21,6 +21,8 @@ pub(crate) enum Call {
     Acquire(Request),
     /// Read the key's rows.
     Look(Key),
+    /// Read the key's schedule, without recording a start.
+    ReadSchedule(Key),
     /// Wait for the key, up to this time.
     Wait(Waiter, Duration),
     /// Record the start of a scheduled job, and ask whether it has to run.
@@ -61,6 +63,8 @@ pub(crate) enum Reply {
     Acquired(Result<Acquired>),
     /// To [`Call::Look`].
     Looked(Result<Vec<Holder>>),
+    /// To [`Call::ReadSchedule`]: `None` if the key has no scheduled job.
+    ScheduleRead(Result<Option<Box<ScheduleState>>>),
     /// To [`Call::Wait`].
     Queued(Result<QueueStep>),
     /// To [`Call::CheckIn`].
@@ -108,6 +112,7 @@ impl Call {
         match self {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
+            Self::ReadSchedule(key) => Reply::ScheduleRead(read_schedule(store, &key)),
             Self::Wait(waiter, limit) => Reply::Queued(store.wait(&waiter, limit)),
             Self::CheckIn(call) => Reply::CheckedIn(check_in(store, &call)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
@@ -151,6 +156,10 @@ impl Call {
             }
         }
     }
+}
+
+fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<ScheduleState>>> {
+    Ok(store.declarations(Some(key))?.schedules.pop().map(Box::new))
 }
 
 /// Peeks at a lease's row, and returns whether it is revoked or gone. Returns `false` if the row

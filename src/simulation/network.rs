@@ -114,6 +114,7 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
     match call {
         Call::Acquire(_) => Reply::Acquired(Err(error)),
         Call::Look(_) => Reply::Looked(Err(error)),
+        Call::ReadSchedule(_) => Reply::ScheduleRead(Err(error)),
         Call::Renew(..) => Reply::Renewed(Err(error)),
         Call::Release(..) | Call::FinishScheduled(..) | Call::FinishOnce(_) => {
             Reply::Released(Err(error))

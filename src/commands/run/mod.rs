@@ -123,7 +123,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             let exit = Runner::new(&spec, setup, granted, waited, settings).run_job(mail)?;
             if exit.status() == Some(0) && !spec.is_scheduled() && output::is_interactive() {
                 // The run is over, so a store that can't be read now changes nothing.
-                other_command::warn_if_job_needs_resolving(session, &claim.key, &who).ok();
+                other_command::warn_if_job_needs_resolving(session, &spec.claim.key, &who).ok();
             }
             Ok(exit)
         }

@@ -27,6 +27,7 @@ use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::{End, Entry, Grant, Owner, to_millis};
 use crate::output::{self, Console};
+use crate::schedule::{ScheduleState, ScheduledStart};
 use crate::store::{Released, RunContext};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
@@ -60,6 +61,8 @@ pub(super) struct Runner<'a> {
     delivery: Delivery,
     /// Exists if the job is a script that hides the status of a step.
     observer: Option<Observer>,
+    /// The events that arrived before the supervisor began.
+    deferred: Vec<Incoming>,
     /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
     is_history_full: bool,
@@ -94,14 +97,10 @@ impl<'a> Runner<'a> {
             None
         };
 
-        let observer = match &setup.scheduled_start {
-            Some(start) => Observer::new(spec, start.period()),
-            None => None,
-        };
-
         Self {
             service,
-            observer,
+            observer: None,
+            deferred: Vec::new(),
             context: spec.context(setup.scheduled_start.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
@@ -129,6 +128,7 @@ impl<'a> Runner<'a> {
         let console = self.setup.console;
         let epilogue = &self.spec.epilogue;
         let acquired_at = epilogue.report.as_ref().map(|_| output::now_in_rfc3339());
+        self.observer = self.choose_observer()?;
         let (outcome, job_result) = self.supervise()?;
 
         let grant = &self.record.grant;
@@ -200,6 +200,44 @@ impl<'a> Runner<'a> {
         Ok(final_result.exit)
     }
 
+    /// A scheduled job is observed. So is its command without `--every`, whose success would clear
+    /// the job's failure. Any other run keeps the status of its command, as under flock(1).
+    fn choose_observer(&mut self) -> io::Result<Option<Observer>> {
+        if let Some(start) = &self.setup.scheduled_start {
+            return Ok(Observer::new(self.spec, start.period()));
+        }
+        // Most commands have nothing to observe, and so need no further call to the store.
+        if Observer::new(self.spec, Duration::MAX).is_none() {
+            return Ok(None);
+        }
+
+        Ok(match self.read_schedule()? {
+            Some(state) if state.job.is_own_command(&self.setup.claimant) => {
+                let start = ScheduledStart::starting_at(state.job.every(), clock::host_time());
+                Observer::new(self.spec, start.period())
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the key's schedule, if it has one and the store answers before the first renewal is due.
+    fn read_schedule(&mut self) -> io::Result<Option<Box<ScheduleState>>> {
+        let until = self.sent + self.spec.plan.lease.timeline.call_timeout();
+        let events = &mut self.setup.events;
+        events.send_call(Call::ReadSchedule(self.record.grant.key.clone()));
+
+        let mut answer = None;
+        while answer.is_none() && clock::now() < until && !has_stop_signal(&self.deferred) {
+            for incoming in events.wait(Some(until), None)? {
+                match incoming.reply() {
+                    Some(Reply::ScheduleRead(read)) => answer = Some(read.clone()),
+                    _ => self.deferred.push(incoming),
+                }
+            }
+        }
+        Ok(answer.and_then(Result::ok).flatten())
+    }
+
     /// Executes the supervisor's actions and passes it the events, until it finishes the run.
     fn supervise(&mut self) -> io::Result<(Outcome, RunResult)> {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
@@ -258,6 +296,10 @@ impl<'a> Runner<'a> {
 
     /// Waits for a signal, the store, the guard, or the supervisor's next deadline.
     fn wait(&mut self, machine: &Supervisor) -> io::Result<Vec<Incoming>> {
+        if !self.deferred.is_empty() {
+            return Ok(std::mem::take(&mut self.deferred));
+        }
+
         let poll_at = self.setup.guard.must_look().then(|| clock::now() + POLL);
         let until = [machine.wake_at(), poll_at].into_iter().flatten().min();
         self.setup.events.wait(until, self.setup.guard.socket())

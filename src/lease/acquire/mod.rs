@@ -309,6 +309,7 @@ impl Acquisition {
             | Reply::Released(_)
             | Reply::Unconfirmed(..)
             | Reply::Recorded(_)
+            | Reply::ScheduleRead(_)
             | Reply::Skipped(_)
             | Reply::Peeked { .. }
             | Reply::Forgot(_) => Step::Wait,

@@ -296,6 +296,7 @@ impl HeldLease {
             | Reply::MarkChecked(_)
             | Reply::Queued(_)
             | Reply::Recorded(_)
+            | Reply::ScheduleRead(_)
             | Reply::Skipped(_)
             | Reply::Forgot(_) => {}
         }

@@ -91,6 +91,27 @@ fn a_failed_dump_before_a_pipe_is_reported_under_the_original_command() {
 }
 
 #[test]
+fn a_rerun_without_every_is_observed_but_another_command_is_not() {
+    let host = Host::new();
+    let script = "dump | gzip >dump.gz";
+    let line = |options| format!("dblock run --key $K {options} -- sh -c \"$SCRIPT\"");
+    let broken = host.0.store.file("broken");
+    fs::write(&broken, "").expect("a file");
+    host.start(&line(NIGHTLY), script).code(2);
+
+    host.0.at("01-05 04:00");
+    host.start(&line(""), script)
+        .code(2)
+        .one_line(&["its step dump exited with 2"]);
+    host.start(&line(""), "bad | cat").code(0).quiet();
+    host.0.dblock("status --check").fails();
+
+    fs::remove_file(broken).expect("the file");
+    host.start(&line(""), script).code(0).quiet();
+    host.0.dblock("status --check").code(0);
+}
+
+#[test]
 fn a_hidden_failure_becomes_the_status_of_the_run() {
     let scripts = [
         "bad | gzip >archive",
