@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use crate::problem::{Problem, problem};
+
 /// Longer than any history, but short enough for stores to subtract from their clocks.
 pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 
 /// Parses a duration such as `10s`, `1m 30s` or `500ms`. A bare number is
 /// seconds, as for `flock -w`. One number may have a fraction, as for
 /// `timeout`: `.5`, `1.5m`.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn duration(text: &str) -> Result<Duration, Problem> {
     // Case matters only for M.
     let lowercase = text.to_ascii_lowercase();
     let text = if has_months(text) {
@@ -34,8 +36,12 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
         _ if text.ends_with("mo") => sum_of_terms(&format!("{number}months")),
         _ => sum_of_terms(text),
     };
-    parsed
-        .ok_or_else(|| "not a duration; expected a value such as 10s, '1m 30s' or 500ms".to_owned())
+    parsed.ok_or_else(|| {
+        problem!(
+            "not a duration",
+            "expected a value such as 10s, '1m 30s' or 500ms"
+        )
+    })
 }
 
 /// Adds up terms such as `1m 30s`. humantime panics on some sums that overflow, so it gets one
@@ -59,10 +65,10 @@ fn sum_of_terms(text: &str) -> Option<Duration> {
 }
 
 /// Parses a duration as [`duration`] does, and refuses zero.
-pub(crate) fn positive_duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn positive_duration(text: &str) -> Result<Duration, Problem> {
     let parsed = duration(text)?;
     if parsed.is_zero() {
-        return Err("must be more than 0s".to_owned());
+        return Err("must be more than 0s".into());
     }
     Ok(parsed)
 }
@@ -80,7 +86,7 @@ pub(crate) enum HistoryKeep {
 }
 
 impl HistoryKeep {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Problem> {
         let keep = parse_retention(text)?;
         Ok(if is_ambiguous_retention(text) {
             Self::Ambiguous
@@ -119,7 +125,7 @@ pub(crate) fn is_ambiguous_retention(text: &str) -> bool {
 }
 
 /// Parses how long to keep the history.
-pub(crate) fn parse_retention(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_retention(text: &str) -> Result<Duration, Problem> {
     if text.trim().eq_ignore_ascii_case("forever") {
         return Ok(FOREVER);
     }

@@ -66,6 +66,7 @@ mod lease;
 pub mod lock;
 mod masking;
 mod output;
+mod problem;
 mod records;
 mod schedule;
 #[cfg(test)]

@@ -134,7 +134,9 @@ impl Round {
         overview: &Overview,
     ) -> Result<Option<Vec<Key>>, StoreError> {
         if let Some(unread) = &overview.unread {
-            return Err(StoreError::Unavailable(format!("cannot read {unread}")));
+            return Err(StoreError::Unavailable(
+                format!("cannot read {unread}").into(),
+            ));
         }
         if self.down_since.is_none() {
             return Ok(None);

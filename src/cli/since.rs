@@ -40,7 +40,9 @@ impl FromStr for Since {
 
         match Self::parse_civil_time(&text.trim().to_ascii_lowercase()) {
             Some(since) => Ok(since),
-            None if duration(text).is_ok() => positive_duration(text).map(Self::Ago),
+            None if duration(text).is_ok() => positive_duration(text)
+                .map(Self::Ago)
+                .map_err(|why| why.to_string()),
             None => Err(
                 "not a duration or a time; use a value such as 7d, yesterday, monday, 02:00 or \
                  '2026-12-24 02:00'"

@@ -6,6 +6,7 @@ use clap::Arg;
 
 use crate::durations::{duration, positive_duration};
 use crate::lock::{Key, SLOTS_MAX, Ttl};
+use crate::problem::{Problem, problem};
 
 /// What the help calls a value that is, or may be, a duration.
 pub(super) const DURATION_NAMES: [&str; 2] = ["D", "WHEN"];
@@ -48,23 +49,23 @@ pub(crate) fn parse_slots(text: &str) -> Result<u16, String> {
         .ok_or_else(|| format!("not a number from 1 to {SLOTS_MAX}"))
 }
 
-pub(super) fn parse_up_to_a_month(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_up_to_a_month(text: &str) -> Result<Duration, Problem> {
     parse_up_to_days(30, text)
 }
 
-pub(super) fn parse_up_to_a_year(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_up_to_a_year(text: &str) -> Result<Duration, Problem> {
     positive_duration(text)?;
     parse_up_to_days(366, text)
 }
 
-fn parse_up_to_days(days: u64, text: &str) -> Result<Duration, String> {
+fn parse_up_to_days(days: u64, text: &str) -> Result<Duration, Problem> {
     let parsed = duration(text)?;
     if parsed > Duration::from_secs(days * 24 * 3600) {
-        return Err(format!("must be at most {days}d"));
+        return Err(problem!("must be at most {days}d"));
     }
     Ok(parsed)
 }
 
-pub(super) fn parse_ttl(text: &str) -> Result<Ttl, String> {
-    Ttl::new(duration(text)?).map_err(|error| error.to_string())
+pub(super) fn parse_ttl(text: &str) -> Result<Ttl, Problem> {
+    Ttl::new(duration(text)?).map_err(|error| error.to_string().into())
 }

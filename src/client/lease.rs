@@ -170,7 +170,7 @@ impl Lease {
             Some(LeaseEnd::NotReleased(error)) => Err(Error::NotReleased(error)),
             Some(LeaseEnd::Unproven(why)) => Err(Error::Unproven(why)),
             None => Err(Error::NotReleased(StoreError::Unavailable(
-                "the thread that renews the lease is not responding".to_owned(),
+                "the thread that renews the lease is not responding".into(),
             ))),
         }
     }

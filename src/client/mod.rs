@@ -489,7 +489,7 @@ impl Lock {
         let ttl = Ttl::new(self.ttl)?;
         let needs = Requirement::of_lock(ttl, &self.terms);
         if let Some(why) = store::refusal(&*self.client.endpoint, &needs) {
-            return Err(Error::NotOffered(why));
+            return Err(Error::NotOffered(why.to_string()));
         }
 
         // Only the program's name is stored, because its arguments may contain secrets.

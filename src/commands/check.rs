@@ -12,6 +12,7 @@ use crate::exit::Exit;
 use crate::job::lease_file::{LeaseReading, NotHeld};
 use crate::lock::{Grant, Key, Owner};
 use crate::output::{self, Console, format_duration};
+use crate::problem::problem;
 use crate::store::{self, Feature};
 
 pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
@@ -62,7 +63,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
         // For example, HOME belongs to another user.
         Err(error) => format!("cannot ask the store either: {error}"),
     };
-    Err(ConfigError::Config(format!("{why}; {obstacle}")).into())
+    Err(ConfigError::Config(problem!("{why}", "{obstacle}")).into())
 }
 
 fn check_in_store(
@@ -100,7 +101,7 @@ fn report_held(
     if args.print_sql {
         let Some(fence) = fence else {
             let needs = Feature::Sql.needs_one_of(&store::offers());
-            let why = format!(
+            let why = problem!(
                 "--print-sql {needs}, because a transaction can only check a lock that is stored \
                  on the same server"
             );

@@ -17,9 +17,10 @@ use crate::lease::obtain::{AcquireObserver, Obtained, obtain_in_turns};
 use crate::lease::turns::Turns;
 use crate::lock::{Cause, Claimant, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl, slot_of};
 use crate::output::{self, Console, sentences};
+use crate::problem::Advice;
 use crate::records::Condition;
 use crate::schedule::ScheduledStart;
-use crate::store::{Limits, Reliance, StoreError, phrases};
+use crate::store::{Limits, Reliance, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::{Relay, Sig};
 use crate::system::{clock, signals};
@@ -288,7 +289,7 @@ impl WaitingCommand<'_, '_> {
         let line = match error {
             Some(error) if self.is_scheduled => format!("{error}; waiting for the store"),
             Some(error) => {
-                let problem = phrases::without_advice_for_slow_server(&error.to_string());
+                let problem = error.problem().clone().without(Advice::WaitForSlowServer);
                 format!("{problem}; waiting for the store")
             }
             None if !machine.holders().is_empty() => self.busy_line(machine, now),

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::config::{self, ConfigError};
 use crate::output::Screen;
+use crate::problem::problem;
 use crate::system::attributes::copy_attributes;
 use crate::system::files::expand_home;
 
@@ -35,7 +36,7 @@ pub(super) fn replace_atomically(path: &Path, text: &str) -> Result<(), ConfigEr
         Err(_) => write_and_rename(path, text, Access::ByUmask),
     };
     written
-        .map_err(|error| ConfigError::Config(format!("cannot write {}: {error}", path.display())))
+        .map_err(|error| ConfigError::Config(problem!("cannot write {}: {error}", path.display())))
 }
 
 /// Who may use a file that has been written.

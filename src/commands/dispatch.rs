@@ -4,6 +4,7 @@ use anyhow::Error;
 use clap::ArgMatches;
 
 use super::daily_mail::{MailRole, REMARK};
+use super::exits::problem_of;
 use super::session::{Session, console_for};
 use super::{
     alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, hosts,
@@ -89,18 +90,13 @@ pub(super) fn report_error(error: &Error, invocation: &Invocation, store_choice:
         }
         _ => None,
     };
-    let line = match role {
-        None => format!("{error:#}"),
-        Some(MailRole::Reports) => format!("{error:#}; {REMARK}"),
+    let problem = match role {
+        None => problem_of(error),
+        Some(MailRole::Reports) => problem_of(error).advise(REMARK),
         Some(MailRole::StaysSilent) => return exit,
     };
 
-    // `NO_STORE` is the only error whose advice follows a colon.
-    let message = match config::advice_for_no_store(&line) {
-        Some(advice) => ErrorMessage::new(config::NO_STORE, advice),
-        None => ErrorMessage::from_line(&line, &config::arguments_and_variables()),
-    };
-    console.error(&message);
+    console.error(&ErrorMessage::new(problem));
     exit_after_advice(exit, console)
 }
 

@@ -1,4 +1,4 @@
-//! The mapping from outcomes and errors to exit statuses.
+//! The mapping from outcomes and errors to exit statuses, and from errors to messages.
 
 use anyhow::Error;
 
@@ -7,8 +7,30 @@ use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
 use crate::health::Level;
 use crate::job::outcome::{Outcome, Unstarted};
+use crate::problem::Problem;
 use crate::store::StoreError;
 use crate::system::processes::Ended;
+
+/// Returns the line of an error and its causes, as `{error:#}` does, but keeps their advice.
+pub(super) fn problem_of(error: &Error) -> Problem {
+    error
+        .chain()
+        .map(problem_without_causes)
+        .reduce(|line, cause| line.then(": ").then(cause))
+        .unwrap_or_default()
+}
+
+fn problem_without_causes(error: &(dyn std::error::Error + 'static)) -> Problem {
+    if let Some(error) = error.downcast_ref::<StoreError>() {
+        error.problem().clone()
+    } else if let Some(error) = error.downcast_ref::<ConfigError>() {
+        error.problem().clone()
+    } else if let Some(UnfitHost { problem, remedy }) = error.downcast_ref() {
+        Problem::from(problem).advise(remedy)
+    } else {
+        Problem::from_error(error)
+    }
+}
 
 impl Exit {
     /// Returns the exit status for a run with this outcome.

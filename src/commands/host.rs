@@ -6,6 +6,7 @@ use anyhow::Error;
 
 use crate::config::ConfigError;
 use crate::job::lease_file::LeaseFile;
+use crate::problem::problem;
 use crate::system::kernel;
 use crate::system::processes::{self, ProcFault};
 
@@ -40,8 +41,9 @@ fn unfit_proc_error(fault: ProcFault) -> Error {
             problem: format!("{danger}: /proc belongs to another pid namespace"),
             remedy: "mount /proc for this namespace (mount -t proc proc /proc)",
         }),
-        ProcFault::NotMounted => Error::new(ConfigError::Config(format!(
-            "{danger}: /proc is not mounted; run 'mount -t proc proc /proc'"
+        ProcFault::NotMounted => Error::new(ConfigError::Config(problem!(
+            "{danger}: /proc is not mounted",
+            "run 'mount -t proc proc /proc'"
         ))),
     }
 }

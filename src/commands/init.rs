@@ -9,6 +9,7 @@ use crate::cli::InitOptions;
 use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::output;
+use crate::problem::problem;
 use crate::store::{self, Feature, Initialized, Requirement, Severity, StoreError};
 use crate::system::clock;
 
@@ -116,7 +117,7 @@ fn schema_sql(mut session: Session) -> Result<String, ConfigError> {
         Some(schema) => Ok(schema.to_owned()),
         None => {
             let needs = Feature::Sql.needs_one_of(&offers);
-            Err(ConfigError::Usage(format!("--print-sql {needs}")))
+            Err(ConfigError::Usage(problem!("--print-sql {needs}")))
         }
     }
 }

@@ -17,6 +17,7 @@ use crate::exit::Exit;
 use crate::health::Overview;
 use crate::lock::{Ends, Key, Query};
 use crate::output;
+use crate::problem::problem;
 use crate::store::{Feature, RunCounts, StoreError};
 use crate::system::clock;
 use crate::views::metrics::{JOBS_MAX, NamedKey, render, render_outage};
@@ -70,7 +71,7 @@ fn collect_metrics(session: &mut Session, args: &MetricsArgs) -> Result<String, 
     let mut overview = read_overview(session, &filter)?;
     if let Some(unread) = &overview.unread {
         // Fail rather than omit series: Prometheus would resolve the alerts of missing series.
-        return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
+        return Err(StoreError::Unavailable(problem!("cannot read {unread}")).into());
     }
 
     let keys = args.keys.get();

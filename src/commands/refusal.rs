@@ -12,16 +12,17 @@ use crate::health::mismatch::dropped_start_warning;
 use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, HolderDisplay, Key, State, foremost};
 use crate::output::{self, Console, ErrorMessage, RunLine, Suggester, command_for_key};
+use crate::problem::{Advice, Problem};
 use crate::records::{Mark, MarkKind, RunDetails};
 use crate::schedule::{Remarks, ScheduledStart, SkipReason};
-use crate::store::{StoreError, phrases};
+use crate::store::StoreError;
 use crate::system::clock;
 
 /// A refusal as the user sees it.
 pub(super) struct Refused {
     pub kind: RefusalKind,
     pub exit: Exit,
-    pub reason: Option<String>,
+    pub reason: Option<Problem>,
     pub holder: Option<Box<Holder>>,
     /// Whether cron has recently mailed the same problem from this host.
     pub is_repeated: bool,
@@ -62,16 +63,16 @@ pub(super) struct RefusedStart<'a> {
 
 impl From<StoreError> for Refused {
     fn from(error: StoreError) -> Self {
-        Self::error(Exit::of_store(&error), error.to_string())
+        Self::error(Exit::of_store(&error), error)
     }
 }
 
 impl Refused {
-    fn error(exit: impl Into<Exit>, reason: String) -> Self {
+    fn error(exit: impl Into<Exit>, reason: impl Into<Problem>) -> Self {
         Self {
             kind: RefusalKind::Error,
             exit: exit.into(),
-            reason: Some(reason),
+            reason: Some(reason.into()),
             holder: None,
             is_repeated: false,
             preface: String::new(),
@@ -80,7 +81,7 @@ impl Refused {
         }
     }
 
-    pub(super) fn busy(claim: &Claim, reason: String, holder: Option<&Holder>) -> Self {
+    pub(super) fn busy(claim: &Claim, reason: impl Into<Problem>, holder: Option<&Holder>) -> Self {
         Self {
             kind: RefusalKind::Busy,
             holder: holder.cloned().map(Box::new),
@@ -164,20 +165,19 @@ impl Refused {
             // `--wait` begins to count only once the store has answered.
             Refusal::Failed(StoreError::Unreachable(why))
                 if claim.wait_limit != WaitLimit::None
-                    && !phrases::advises_connect_timeout(&why) =>
+                    && !why.advises(Advice::RaiseConnectTimeout)
+                    && !why.advises(Advice::WaitForSlowServer) =>
             {
                 Self {
-                    advice: format!(
-                        "; if the store is still starting up, {}",
-                        phrases::RAISE_CONNECT_TIMEOUT
-                    ),
+                    advice: "; if the store is still starting up, raise --connect-timeout"
+                        .to_owned(),
                     ..StoreError::Unreachable(why).into()
                 }
             }
             Refusal::Failed(error) | Refusal::WaitEndedInOutage(error) => error.into(),
             Refusal::ThreadDied => {
                 let why = "internal error: the store thread has died";
-                Self::error(Status::Internal, why.to_owned())
+                Self::error(Status::Internal, why)
             }
         }
     }
@@ -203,7 +203,7 @@ impl Refused {
         };
         refused.reason = refused
             .reason
-            .map(|why| output::explain_not_run(key, start, &why));
+            .map(|why| output::explain_not_run(key, start, why));
 
         if remarks.is_obstacle_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;
@@ -275,24 +275,26 @@ impl Refused {
             return self.exit;
         };
 
-        let problem = format!("{}{reason}{}", self.preface, self.explanation);
-        let line = format!("{problem}{}", self.advice);
+        let problem = reason
+            .clone()
+            .prefixed(&self.preface)
+            .with_hint("", &self.explanation);
+        let line = problem.clone().with_hint("", &self.advice);
         match self.kind {
             _ if self.is_repeated => console.report_waiting(&line),
             RefusalKind::OutOfTries {
                 notifies_cron: false,
             } if console.mailed => console.report_waiting(&line),
-            RefusalKind::OutOfTries { .. } => console.report_refusal(&ErrorMessage::from_line(
-                &line,
-                &config::arguments_and_variables(),
-            )),
+            RefusalKind::OutOfTries { .. } => console.report_refusal(&ErrorMessage::new(line)),
             RefusalKind::Busy | RefusalKind::Overtaken => {
-                console.report_refusal(&ErrorMessage::new(&problem, &self.advice))
+                // Only the advice is a hint here, and not the explanation.
+                let line = Problem::from(problem.to_string()).with_hint("", &self.advice);
+                console.report_refusal(&ErrorMessage::new(line))
             }
             RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
-            RefusalKind::Error | RefusalKind::ErrorAfterHook => console.error(
-                &ErrorMessage::from_line(&line, &config::arguments_and_variables()),
-            ),
+            RefusalKind::Error | RefusalKind::ErrorAfterHook => {
+                console.error(&ErrorMessage::new(line))
+            }
             RefusalKind::Served | RefusalKind::Excused => console.report_waiting(&line),
         }
         self.exit

@@ -19,6 +19,7 @@ use crate::lock::{Entry, Holder, HolderDisplay, Key, Now, State};
 use crate::output::sentences::user_at_host;
 use crate::output::text::format_time_with_zone;
 use crate::output::{self, command_for_key, sanitize};
+use crate::problem::problem;
 use crate::records::Ledger;
 use crate::schedule::{self, ScheduleState};
 use crate::store::StoreError;
@@ -46,7 +47,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     let console = session.console;
     if !args.yes && !output::can_ask() {
         let why = "there is no terminal to ask for confirmation: use --yes";
-        return Err(ConfigError::Usage(why.to_owned()).into());
+        return Err(ConfigError::Usage(why.into()).into());
     }
 
     let filter = RowFilter::matching(Some(pattern));
@@ -234,7 +235,7 @@ impl Afterwards {
 fn read_with_history(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let overview = read_overview(session, filter)?;
     match &overview.unread {
-        Some(unread) => Err(StoreError::Unavailable(format!("cannot read {unread}")).into()),
+        Some(unread) => Err(StoreError::Unavailable(problem!("cannot read {unread}")).into()),
         None => Ok(overview),
     }
 }

@@ -412,7 +412,7 @@ pub(super) fn console_for(args: Option<&StoreArgs>) -> Console {
 /// Returns the key of a command for which clap already requires one.
 pub(super) fn required_key(args: &KeyArgs) -> Result<&Key, Error> {
     args.get()
-        .ok_or_else(|| ConfigError::Usage("a key is required".to_owned()).into())
+        .ok_or_else(|| ConfigError::Usage("a key is required".into()).into())
 }
 
 fn replica_reads(invocation: &Invocation) -> ReplicaReads {

@@ -88,6 +88,7 @@ fn find_settings_conflict(
     };
 
     store::refusal(&*settings?.endpoint, &[("--ttl", Requirement::Ttl(ttl))])
+        .map(|why| why.to_string())
 }
 
 /// Returns the TTL that `dblock run` would use with these options. It connects to nothing, so it

@@ -81,5 +81,5 @@ pub(super) fn run_trial(store: &mut dyn Backend) -> Result<Option<Trial>, StoreE
 }
 
 pub(super) fn unavailable_error(why: impl ToString) -> StoreError {
-    StoreError::Unavailable(why.to_string())
+    StoreError::Unavailable(why.to_string().into())
 }

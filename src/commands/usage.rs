@@ -10,6 +10,7 @@ use crate::cli;
 use crate::exit::{Exit, Status};
 use crate::masking;
 use crate::output::{self, Console, ErrorMessage};
+use crate::problem::Problem;
 use crate::url;
 
 /// Prints the requested help, or one line about what is wrong with the command line.
@@ -37,7 +38,7 @@ pub(super) fn print_help_or_error(error: clap::Error, args: &[OsString]) -> Exit
     let line = mistake_with_tip(&error, args, command) + &advice;
     let line = mask_url_login(&masking::without_passwords(&line));
 
-    Console::default().error(&ErrorMessage::from_line_and_advice(&line, &advice));
+    Console::default().error(&ErrorMessage::new(Problem::ending_in(&line, &advice)));
     Status::Usage.into()
 }
 

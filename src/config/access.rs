@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::{Group, User, geteuid};
 
-use crate::store::phrases::{IF_JOBS_RUN_AS_ANOTHER_USER, SWITCH_USER};
+use crate::problem::{Advice, Problem, problem};
 use crate::system::shell::quote;
 
 /// Who has access to a file that this user may not read.
 struct Readers {
     /// Such as "only root may read it".
-    clause: String,
+    clause: Problem,
     owner: String,
     /// The file itself, or the directory that hides it.
     obstacle: PathBuf,
@@ -21,9 +21,9 @@ struct Readers {
 
 impl Readers {
     /// A file that was written with sudo belongs to root, whoever runs the jobs.
-    fn advice_for_secret(&self, path: &Path) -> String {
+    fn advice_for_secret(&self, path: &Path) -> Problem {
         if self.owner != "root" {
-            return format!("{}; {}", self.clause, self.advice_to_switch_user());
+            return self.clause.clone().advise(self.advice_to_switch_user());
         }
 
         // The directory may be /root, which nobody should give away.
@@ -36,50 +36,52 @@ impl Readers {
         } else {
             "give that user the file, in a directory that they can enter".to_owned()
         };
-        format!(
-            "{}; {IF_JOBS_RUN_AS_ANOTHER_USER}, {for_user}; if they run as root, run dblock with sudo",
-            self.clause
-        )
+        self.clause
+            .clone()
+            .advise(Advice::SwitchUser.worded("if the jobs run as another user"))
+            .then(format!(
+                ", {for_user}; if they run as root, run dblock with sudo"
+            ))
     }
 
     /// Settings are usually private by accident, as under umask 027. That is no reason to run jobs as root.
-    fn advice_for_settings(&self, path: &Path) -> String {
+    fn advice_for_settings(&self, path: &Path) -> Problem {
         if self.obstacle != path && self.owner == "root" {
-            return format!(
-                "{}; open that directory to the user who runs the jobs",
-                self.clause
-            );
+            return self
+                .clause
+                .clone()
+                .advise("open that directory to the user who runs the jobs");
         }
 
         let for_password = if self.owner == "root" {
-            "make it readable only by the user who runs the jobs".to_owned()
+            "make it readable only by the user who runs the jobs".into()
         } else {
             self.advice_to_switch_user()
         };
-        format!(
-            "{}; if the file contains no password, make it readable by all users; otherwise, \
-             {for_password}",
-            self.clause
-        )
+        self.clause
+            .clone()
+            .advise("if the file contains no password, make it readable by all users; otherwise, ")
+            .then(for_password)
     }
 
-    fn advice_to_switch_user(&self) -> String {
-        format!("{SWITCH_USER}, as in: sudo -u {} dblock status", self.owner)
+    fn advice_to_switch_user(&self) -> Problem {
+        Problem::from(Advice::SwitchUser)
+            .then(format!(", as in: sudo -u {} dblock status", self.owner))
     }
 }
 
 /// Returns why a password file cannot be read and, if it belongs to someone else, who can read it.
-pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
+pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> Problem {
     readers_of_file(path, error).map_or_else(
-        || error.to_string(),
+        || Problem::from_error(error),
         |readers| readers.advice_for_secret(path),
     )
 }
 
 /// Like [`why_unreadable`], for the configuration file, which need not have a secret.
-pub(super) fn why_settings_are_unreadable(path: &Path, error: &io::Error) -> String {
+pub(super) fn why_settings_are_unreadable(path: &Path, error: &io::Error) -> Problem {
     readers_of_file(path, error).map_or_else(
-        || error.to_string(),
+        || Problem::from_error(error),
         |readers| readers.advice_for_settings(path),
     )
 }
@@ -112,7 +114,7 @@ fn readers_of_file(path: &Path, error: &io::Error) -> Option<Readers> {
         user.clone()
     };
     Some(Readers {
-        clause: format!("only {who} may {action}"),
+        clause: problem!("only {who} may {action}"),
         owner: user,
         obstacle: obstacle.to_owned(),
     })

@@ -10,6 +10,7 @@ use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, OuterLease};
 use crate::lock::{Claimant, Key, Owner, fit_to_column};
 use crate::masking::{line_for_job_id, mask_with_values};
+use crate::problem::problem;
 use crate::system::shell;
 use crate::url::{UrlParts, longest_login, split_scheme};
 
@@ -178,9 +179,9 @@ fn parse_job_variable<T, E: Display>(
 ) -> Result<T, ConfigError> {
     let missing = "not inside a job started by 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not \
         set): pass --key and --owner";
-    let value = variable(name).ok_or_else(|| ConfigError::Usage(missing.to_owned()))?;
+    let value = variable(name).ok_or_else(|| ConfigError::Usage(missing.into()))?;
     let text = value.to_str().ok_or_else(|| not_utf8(name))?;
-    parse(text).map_err(|why| ConfigError::Config(format!("{name} is invalid: {why}")))
+    parse(text).map_err(|why| ConfigError::Config(problem!("{name} is invalid: {why}")))
 }
 
 /// Returns the leases that the enclosing jobs hold or have held, the outermost first.
@@ -188,14 +189,14 @@ pub(crate) fn outer_leases() -> Result<Vec<OuterLease>, ConfigError> {
     let mut outers = match variable("DBLOCK_HELD") {
         None => Vec::new(),
         Some(text) if text.len() > HELD_MAX => {
-            return Err(ConfigError::Config(format!(
+            return Err(ConfigError::Config(problem!(
                 "jobs are nested too deeply: DBLOCK_HELD is longer than {HELD_MAX} bytes"
             )));
         }
         Some(text) => text
             .to_str()
             .and_then(nesting::decode)
-            .ok_or_else(|| ConfigError::Config("DBLOCK_HELD is invalid".to_owned()))?,
+            .ok_or_else(|| ConfigError::Config("DBLOCK_HELD is invalid".into()))?,
     };
 
     // A caller may have passed on `DBLOCK_KEY` and `DBLOCK_OWNER` without `DBLOCK_HELD`.

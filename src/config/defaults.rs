@@ -16,6 +16,7 @@ use crate::cli;
 use crate::cli::values::takes_duration;
 use crate::durations::advice_on_months;
 use crate::lock::{Key, Ttl};
+use crate::problem::{Problem, problem};
 
 /// The definition of `run`, which has every option that can have a default.
 pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| subcommand_definition("run"));
@@ -116,7 +117,7 @@ impl ConfigFile {
 
     /// Names the first setting of the login that stands in a section, where it has no effect. Only
     /// the commands that read the sections refuse such a file.
-    pub(super) fn misplaced_login_setting(&self) -> Option<String> {
+    pub(super) fn misplaced_login_setting(&self) -> Option<Problem> {
         let is_about_login = |name: &str| {
             top_level_names().any(|known| known == name)
                 && !["connect-timeout", "history", "history-keep"].contains(&name)
@@ -128,7 +129,7 @@ impl ConfigFile {
             .find(|entry| is_about_login(&entry.name))?;
 
         let why = unknown_in_section_message(&entry.name);
-        Some(invalid_value(&entry.origin, why).to_string())
+        Some(invalid_value(&entry.origin, why).problem().clone())
     }
 
     /// Returns the shortest valid `ttl` of any section, with its file and line.
@@ -218,7 +219,7 @@ fn argument_for_entry(entry: &FileEntry) -> Option<String> {
 }
 
 /// Checks that an entry names an option of `run`, and has a valid value for it.
-fn check_section_entry(entry: &FileEntry) -> Result<(), String> {
+fn check_section_entry(entry: &FileEntry) -> Result<(), Problem> {
     let FileEntry { name, text, .. } = entry;
     let Some((_, option)) = configurable_options(&RUN).find(|(known, _)| known == name) else {
         return Err(unknown_in_section_message(name));
@@ -227,18 +228,19 @@ fn check_section_entry(entry: &FileEntry) -> Result<(), String> {
     let values = option.get_num_args().unwrap_or_default();
     if entry.kind == ValueType::Flag {
         if values.min_values() > 0 {
-            return Err(format!("{name} needs a value"));
+            return Err(problem!("{name} needs a value"));
         }
         return Ok(());
     }
     if !values.takes_values() {
-        return Err(format!("{name} must be true or false"));
+        return Err(problem!("{name} must be true or false"));
     }
 
     if let Some(why) = why_invalid(option, text) {
+        let why = why.prefixed(format!("{name}: "));
         return match advice_on_months(text) {
-            Some(advice) if takes_duration(option) => Err(format!("{name}: {why} ({advice})")),
-            _ => Err(format!("{name}: {why}")),
+            Some(advice) if takes_duration(option) => Err(why.then(format!(" ({advice})"))),
+            _ => Err(why),
         };
     }
     Ok(())
@@ -246,7 +248,7 @@ fn check_section_entry(entry: &FileEntry) -> Result<(), String> {
 
 /// A setting that is appended to the file lands in its last section. It must not be taken for a
 /// misspelt option: `timeout` in place of `connect-timeout` would kill jobs.
-fn unknown_in_section_message(name: &str) -> String {
+fn unknown_in_section_message(name: &str) -> Problem {
     let in_section: Vec<_> = configurable_options(&RUN).map(|(known, _)| known).collect();
     let all: Vec<_> = top_level_names()
         .chain(in_section.iter().copied())
@@ -254,11 +256,15 @@ fn unknown_in_section_message(name: &str) -> String {
 
     match most_similar_name(name, &all).filter(|nearest| !in_section.contains(nearest)) {
         Some(setting) if setting == name => {
-            format!("'{name}' does not belong in a section; move it above the first section")
+            problem!(
+                "'{name}' does not belong in a section",
+                "move it above the first section"
+            )
         }
         Some(setting) => {
-            format!(
-                "unknown name '{name}'; if you meant '{setting}', move it above the first section"
+            problem!(
+                "unknown name '{name}'",
+                "if you meant '{setting}', move it above the first section"
             )
         }
         None => unknown_name_message(name, &in_section),
@@ -266,7 +272,7 @@ fn unknown_in_section_message(name: &str) -> String {
 }
 
 /// Checks the value of an option, but not whether it fits the other options.
-fn why_invalid(option: &Arg, text: &str) -> Option<String> {
+fn why_invalid(option: &Arg, text: &str) -> Option<Problem> {
     let alone = Arg::new("value")
         .value_parser(option.get_value_parser().clone())
         .value_delimiter(option.get_value_delimiter());
@@ -275,10 +281,10 @@ fn why_invalid(option: &Arg, text: &str) -> Option<String> {
 
     Some(match (error.get(ContextKind::ValidValue), error.source()) {
         (Some(ContextValue::Strings(known)), _) if !known.is_empty() => {
-            format!("must be one of {}", known.join(", "))
+            problem!("must be one of {}", known.join(", "))
         }
-        (_, Some(why)) => why.to_string(),
-        _ => "invalid value".to_owned(),
+        (_, Some(why)) => Problem::from_error(why),
+        _ => "invalid value".into(),
     })
 }
 

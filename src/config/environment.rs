@@ -11,6 +11,7 @@ use nix::unistd::{User, geteuid};
 use super::layer::Layer;
 use super::sourced::{ConfigError, not_utf8};
 use crate::masking::SecretValues;
+use crate::problem::problem;
 use crate::schedule::named_zone;
 use crate::store::Field;
 use crate::system::clock;
@@ -79,11 +80,13 @@ impl Environment {
             return Ok("/var/lib/dblock/locks.db".into());
         }
 
-        let why = "--local needs HOME or XDG_STATE_HOME to be set; set one of them, or specify a lock \
-             file with --url sqlite:PATH instead";
+        let why = problem!(
+            "--local needs HOME or XDG_STATE_HOME to be set",
+            "set one of them, or specify a lock file with --url sqlite:PATH instead"
+        );
         self.path_under_variable("XDG_STATE_HOME", "dblock/locks.db")
             .or_else(|| self.path_under_variable("HOME", ".local/state/dblock/locks.db"))
-            .ok_or_else(|| ConfigError::Config(why.to_owned()))
+            .ok_or(ConfigError::Config(why))
     }
 
     /// Returns the layer of dblock's own variables for the password.
@@ -197,18 +200,6 @@ pub(crate) fn wants_colors() -> bool {
 /// Returns whether a terminal understands control sequences: see TERM in environ(7).
 pub(crate) fn terminal_has_control_sequences() -> bool {
     variable("TERM").is_some_and(|terminal| terminal != "dumb")
-}
-
-/// Returns the arguments and the variables of this process, any of which an error may quote.
-pub(crate) fn arguments_and_variables() -> Vec<String> {
-    let values = Environment::from_process()
-        .variables
-        .into_iter()
-        .map(|(_, value)| value);
-    std::env::args_os()
-        .chain(values)
-        .map(|text| text.to_string_lossy().into_owned())
-        .collect()
 }
 
 #[cfg(test)]

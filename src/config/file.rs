@@ -3,7 +3,6 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
-use std::fmt::Display;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -21,6 +20,7 @@ use super::sourced::{ConfigError, Sourced, invalid_value, unknown_name_message};
 use crate::cli::StoreArgs;
 use crate::durations;
 use crate::lock::Key;
+use crate::problem::{Problem, problem};
 use crate::store::{Address, AnyField};
 use crate::system::files::{expand_home, read_string};
 
@@ -139,8 +139,8 @@ impl FileEntry {
         durations::positive_duration(&self.text).map_err(|why| self.invalid_value_error(why))
     }
 
-    pub(super) fn invalid_value_error(&self, why: impl Display) -> ConfigError {
-        invalid_value(&self.origin, format!("{}: {why}", self.name))
+    pub(super) fn invalid_value_error(&self, why: Problem) -> ConfigError {
+        invalid_value(&self.origin, why.prefixed(format!("{}: ", self.name)))
     }
 
     /// Applies `password-file` or `password-command`. A plain `password` is a field like any other.
@@ -160,10 +160,10 @@ impl FileEntry {
             Some((_, kind)) if *kind == self.kind => return Ok(self),
             Some((_, ValueType::Number)) if self.kind == ValueType::Text => return Ok(self),
             Some((_, ValueType::Number)) => {
-                format!("{name} must be a string such as \"10s\", or a number of seconds")
+                problem!("{name} must be a string such as \"10s\", or a number of seconds")
             }
-            Some((_, ValueType::Text)) => format!("{name} must be a string in quotes"),
-            Some((_, ValueType::Flag)) => format!("{name} must be true or false"),
+            Some((_, ValueType::Text)) => problem!("{name} must be a string in quotes"),
+            Some((_, ValueType::Flag)) => problem!("{name} must be true or false"),
             None => {
                 let known: Vec<_> = top_level_names().chain(["run", "key"]).collect();
                 unknown_name_message(name, &known)
@@ -265,10 +265,10 @@ fn check_directory_access(variable: &str, environment: &Environment) -> Result<(
                 "cannot look for a configuration file in {}",
                 directory.display()
             );
-            let why = format!(
-                "{variable} points to a directory that this user cannot access; correct \
-                 {variable}, or set DBLOCK_CONFIG to the path of the configuration file, such as \
-                 {SYSTEM_FILE}"
+            let why = problem!(
+                "{variable} points to a directory that this user cannot access",
+                "correct {variable}, or set DBLOCK_CONFIG to the path of the configuration file, \
+                 such as {SYSTEM_FILE}"
             );
             Err(invalid_value(&what, why))
         }
@@ -394,11 +394,12 @@ impl ConfigFile {
                 }
                 ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
                 (name, value) if is_section(value) => {
-                    let why = format!(
-                        "unknown section [{name}]; put job options under [run] or [[key]], and \
-                         put all other settings above the first section"
+                    let why = problem!(
+                        "unknown section [{name}]",
+                        "put job options under [run] or [[key]], and put all other settings above \
+                         the first section"
                     );
-                    return Err(source.error(offset, &why));
+                    return Err(source.error(offset, why));
                 }
                 _ => file
                     .entries
@@ -458,15 +459,16 @@ impl ConfigFile {
     }
 
     /// Returns the advice for a refused login, if the file's password was not sent to this store.
-    pub(super) fn withheld_password_advice(&self, address: &Address) -> Option<String> {
+    pub(super) fn withheld_password_advice(&self, address: &Address) -> Option<Problem> {
         let entry = self.password_source().ok()??;
         if self.shares_password_with(address) {
             return None;
         }
-        Some(format!(
+        Some(problem!(
             "'{}' ({}) is only for the kind of store in that file's url, so set \
              DBLOCK_PASSWORD_FILE, or choose another file with --config",
-            entry.name, entry.origin
+            entry.name,
+            entry.origin
         ))
     }
 
@@ -478,8 +480,9 @@ impl ConfigFile {
             .collect();
 
         match given[..] {
-            [first, second, ..] => Err(ConfigError::Config(format!(
-                "{} has both '{}' and '{}'; keep one",
+            [first, second, ..] => Err(ConfigError::Config(problem!(
+                "{} has both '{}' and '{}'",
+                "keep one",
                 self.path.display(),
                 first.name,
                 second.name
@@ -517,7 +520,7 @@ impl TomlSource<'_> {
         format!("{}, line {line}", self.path.display())
     }
 
-    fn error(&self, offset: usize, why: &str) -> ConfigError {
+    fn error(&self, offset: usize, why: impl Into<Problem>) -> ConfigError {
         invalid_value(&self.origin(offset), why)
     }
 
@@ -527,11 +530,13 @@ impl TomlSource<'_> {
         // Only the first line of the message, because the others quote the file.
         let why = match (line, error.message().lines().next()) {
             (Some(line), _) if line.contains('\u{a0}') => {
-                "this line contains a no-break space \
-                (U+00A0); replace it with an ordinary space"
+                problem!(
+                    "this line contains a no-break space (U+00A0)",
+                    "replace it with an ordinary space"
+                )
             }
-            (_, Some(message)) if !message.contains("invalid ") => message,
-            _ => "invalid TOML: strings need quotes",
+            (_, Some(message)) if !message.contains("invalid ") => message.into(),
+            _ => "invalid TOML: strings need quotes".into(),
         };
         self.error(offset, why)
     }

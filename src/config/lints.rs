@@ -9,6 +9,7 @@ use super::file::{ConfigFile, FileEntry};
 use super::key_lints::check_key_pattern;
 use crate::cli::values::takes_duration;
 use crate::durations::{advice_on_months, is_ambiguous_retention, lacks_unit};
+use crate::problem::{Problem, problem};
 use crate::store::{Address, Field, Login, Secret};
 use crate::system::files::expand_home;
 use crate::url::{self, UrlParts};
@@ -155,14 +156,15 @@ pub(super) fn check_lock_file_path(
     text: &str,
     is_variable: bool,
     config: Option<&Path>,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Problem> {
     let path = Path::new(text);
     let is_suspect = text.starts_with(['$', '~', ':', ' ', '"', '\''])
         || text.starts_with("file:")
         || config.is_some_and(|file| !belongs_to_working_directory(file));
-    let why = format!(
+    let why = problem!(
         "the lock file '{text}' is taken literally as a relative path, so each working directory \
-         has its own locks; use an absolute path, or use --local"
+         has its own locks",
+        "use an absolute path, or use --local"
     );
 
     if path.is_relative() {
@@ -171,7 +173,7 @@ pub(super) fn check_lock_file_path(
             return Err(why);
         }
         if is_suspect || (is_variable && is_new) {
-            return Ok(Some(why));
+            return Ok(Some(why.to_string()));
         }
     }
 

@@ -51,9 +51,8 @@ pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use cron_variables::cron_environment;
 pub(crate) use defaults::{has_default, with_defaults};
 pub(crate) use environment::{
-    arguments_and_variables, cron_tz, cron_zones, has_url_variable, mail_to, preferred_hosts,
-    search_path, secret_values, state_directories, terminal_has_control_sequences, tz,
-    wants_colors,
+    cron_tz, cron_zones, has_url_variable, mail_to, preferred_hosts, search_path, secret_values,
+    state_directories, terminal_has_control_sequences, tz, wants_colors,
 };
 pub(crate) use file::{FileCache, SYSTEM_FILE, writable_file_for_cron};
 pub(crate) use in_force::{EffectiveSetting, effective_settings};
@@ -61,4 +60,4 @@ pub(crate) use lints::file_lints;
 pub(crate) use secret::hide_passwords_of_process;
 pub(crate) use settings::{Settings, credential_variables};
 pub use sourced::ConfigError;
-pub(crate) use sources::{NO_STORE, Sources, advice_for_no_store, no_store_error, settings};
+pub(crate) use sources::{NO_STORE, Sources, no_store_error, settings};

@@ -5,10 +5,11 @@ use std::path::Path;
 
 use super::environment::Environment;
 use super::layer::Layer;
-use super::option_file::{Found, OptionFileError, Setting, is_about_repeated_include};
+use super::option_file::{Found, Setting};
 use super::sourced::{ConfigError, Sourced, invalid_value, unknown_name_message};
 use crate::cli::StoreArgs;
 use crate::durations;
+use crate::problem::{Problem, problem};
 use crate::store::{Address, Extra, Field, Login};
 
 /// The groups to read. All but dblock's own may contain options of other programs.
@@ -83,8 +84,8 @@ impl MysqlOptions {
             Some(suffix) => suffix,
             None => environment.text("MYSQL_GROUP_SUFFIX")?.unwrap_or_default(),
         };
-        let (mut found, in_home) = read_option_files(args, environment)
-            .map_err(|why| ConfigError::Config(why.to_string()))?;
+        let (mut found, in_home) =
+            read_option_files(args, environment).map_err(ConfigError::Config)?;
         let mut options = Self::from_settings(&found.settings, suffix, environment)?;
 
         if !in_home.is_empty() {
@@ -99,13 +100,8 @@ impl MysqlOptions {
         for path in found.files {
             options.layer.files.push(Sourced::new(path, "option file"));
         }
-        for message in found.left_out {
-            if is_about_repeated_include(&message) {
-                options.layer.advice.push(message);
-            } else {
-                options.layer.warnings.push(message);
-            }
-        }
+        options.layer.warnings.extend(found.left_out);
+        options.layer.advice.extend(found.repeated);
         Ok(options)
     }
 
@@ -160,7 +156,7 @@ impl MysqlOptions {
         merged
     }
 
-    fn apply(&mut self, setting: &Setting, is_own: bool, origin: &str) -> Result<(), String> {
+    fn apply(&mut self, setting: &Setting, is_own: bool, origin: &str) -> Result<(), Problem> {
         let written = String::from_utf8_lossy(&setting.name).replace('_', "-");
         let loose = written.strip_prefix("loose-");
         let name = unabbreviated(loose.unwrap_or(&written));
@@ -193,12 +189,12 @@ impl MysqlOptions {
             (_, Some(field), Some(text)) => layer.fields.set(field, text, origin),
             // Without a value, MySQL's clients would prompt for the password.
             (_, Some(Field::Password), None) => layer.fields.unset(Field::Password),
-            (_, Some(_), None) => return Err(format!("{name} needs a value")),
+            (_, Some(_), None) => return Err(problem!("{name} needs a value")),
             // 0 means no limit to MySQL's clients. Here it selects dblock's default.
             (.., Some("0")) if name == "connect-timeout" => layer.connect_timeout = None,
             _ if name == "connect-timeout" => {
                 let limit = durations::positive_duration(value.unwrap_or_default())
-                    .map_err(|why| format!("{name}: {why}"))?;
+                    .map_err(|why| why.prefixed(format!("{name}: ")))?;
                 layer.connect_timeout = Some(Sourced::new(limit, origin));
             }
             // Not an error, because version 0.1 accepts `quorum` here by accident.
@@ -247,7 +243,7 @@ impl MysqlOptions {
 fn read_option_files(
     args: &StoreArgs,
     environment: &Environment,
-) -> Result<(Found, Range<usize>), OptionFileError> {
+) -> Result<(Found, Range<usize>), Problem> {
     let mut found = Found::default();
     let mut in_home = 0..0;
     if let Some(only) = &args.defaults_file {

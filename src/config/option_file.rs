@@ -11,15 +11,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use thiserror::Error;
-
+use crate::problem::{Problem, problem};
 use crate::system::files::{expand_home, read_text};
 
 /// How deeply includes may be nested.
 const MAX_DEPTH: usize = 10;
-
-/// Marks a message for [`is_about_repeated_include`]. The public [`Found`] has room only for texts.
-const REPEATED_INCLUDE_MARKER: &str = "is not read again";
 
 /// How many options all files together may have.
 const MAX_SETTINGS: usize = 100_000;
@@ -51,43 +47,22 @@ pub struct Found {
     pub files: Vec<PathBuf>,
     /// Messages about ignored files.
     pub left_out: Vec<String>,
+    /// Messages about includes that have been read before, at least in part. Most likely they are
+    /// circular, and nothing is lost.
+    pub repeated: Vec<String>,
     bytes_read: usize,
-}
-
-/// An error that stops MySQL's clients, too.
-#[derive(Debug, Error)]
-pub enum OptionFileError {
-    /// A file that the user named cannot be read.
-    #[error("cannot read the option file {}: {cause}", file.display())]
-    Unreadable {
-        /// The file.
-        file: PathBuf,
-        /// The cause.
-        cause: io::Error,
-    },
-    /// A line is invalid. The text does not quote it, because it may contain a
-    /// password.
-    #[error("{}, line {line}: {wrong}", file.display())]
-    Syntax {
-        /// The file.
-        file: PathBuf,
-        /// The line number, from 1.
-        line: usize,
-        /// What is wrong with it.
-        wrong: &'static str,
-    },
 }
 
 impl Found {
     /// Reads a file that the user named, which must exist.
-    pub fn read_named(&mut self, file: &Path) -> Result<(), OptionFileError> {
+    pub fn read_named(&mut self, file: &Path) -> Result<(), Problem> {
         let path = expand_home(file);
         let text = read_unless_world_writable(&path).map_err(unreadable_error(file))?;
         self.parse(&path, text, 0)
     }
 
     /// Reads a default file. Like MySQL's clients, ignores one that is missing or unreadable.
-    pub fn read_usual(&mut self, file: &Path) -> Result<(), OptionFileError> {
+    pub fn read_usual(&mut self, file: &Path) -> Result<(), Problem> {
         self.read_optional(file, 0)
     }
 
@@ -114,8 +89,9 @@ impl Found {
 
         self.bytes_read += text.len();
         if self.bytes_read > MAX_BYTES {
-            let why = format!(
-                "the option files are larger than {} MiB in total; check their includes",
+            let why = problem!(
+                "the option files are larger than {} MiB in total",
+                "check their includes",
                 MAX_BYTES >> 20
             );
             return Err(unreadable_error(path)(io::Error::other(why)));
@@ -123,24 +99,22 @@ impl Found {
 
         let mut group = None;
         for (line, text) in (1..).zip(text.split(|&byte| byte == b'\n')) {
-            let wrong = |wrong| OptionFileError::Syntax {
-                file: path.to_owned(),
-                line,
-                wrong,
-            };
+            let wrong = |why: Problem| why.prefixed(format!("{}, line {line}: ", path.display()));
             match trim(text) {
                 [] | [b'#' | b';', ..] => {}
                 [b'!', directive @ ..] => self.include(trim(directive), depth + 1, &wrong)?,
                 [b'[', rest @ ..] => match split_once(rest, |byte| byte == b']') {
                     (name, Some(_)) => group = Some(Arc::from(trim_end(name))),
-                    (_, None) => return Err(wrong("missing ']' after the group name")),
+                    (_, None) => return Err(wrong("missing ']' after the group name".into())),
                 },
                 _ if self.settings.len() >= MAX_SETTINGS => {
-                    return Err(wrong("the option files have more than 100000 options"));
+                    return Err(wrong(
+                        "the option files have more than 100000 options".into(),
+                    ));
                 }
                 option => {
                     let Some(group) = &group else {
-                        return Err(wrong("an option precedes the first [group]"));
+                        return Err(wrong("an option precedes the first [group]".into()));
                     };
                     let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
                     self.settings.push(Setting {
@@ -162,21 +136,21 @@ impl Found {
         &mut self,
         directive: &[u8],
         depth: usize,
-        wrong: &dyn Fn(&'static str) -> OptionFileError,
+        wrong: &dyn Fn(Problem) -> Problem,
     ) -> ParseResult {
         let (word, path) = split_once(directive, is_space);
         // MySQL's clients ignore unknown directives.
         if !matches!(word, b"include" | b"includedir") {
             return Ok(());
         }
-        let path = path.ok_or_else(|| wrong("'!include' and '!includedir' need a path"))?;
+        let path = path.ok_or_else(|| wrong("'!include' and '!includedir' need a path".into()))?;
         let path = Path::new(OsStr::from_bytes(trim(path)));
 
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
-            return Err(wrong(
-                "too many includes; check for a file that includes itself, directly \
-                or indirectly",
-            ));
+            return Err(wrong(problem!(
+                "too many includes",
+                "check for a file that includes itself, directly or indirectly"
+            )));
         }
         if depth >= MAX_DEPTH {
             self.note_include_too_deep(path);
@@ -210,33 +184,29 @@ impl Found {
             .files
             .iter()
             .any(|file| file.starts_with(expand_home(path)));
-        let how = if was_read {
-            REPEATED_INCLUDE_MARKER
+        let (how, messages) = if was_read {
+            ("is not read again", &mut self.repeated)
         } else {
-            "is ignored"
+            ("is ignored", &mut self.left_out)
         };
         let why = format!(
             "{} {how}, because includes are nested ten levels deep",
             path.display()
         );
 
-        if expand_home(path).exists() && !self.left_out.contains(&why) {
-            self.left_out.push(why);
+        if expand_home(path).exists() && !messages.contains(&why) {
+            messages.push(why);
         }
     }
 }
 
-/// Returns whether a message in [`Found::left_out`] is about an include that has been read before,
-/// at least in part. Most likely it is circular, and nothing is lost.
-pub(super) fn is_about_repeated_include(message: &str) -> bool {
-    message.contains(REPEATED_INCLUDE_MARKER)
-}
+type ParseResult = Result<(), Problem>;
 
-type ParseResult = Result<(), OptionFileError>;
-
-fn unreadable_error(path: &Path) -> impl FnOnce(io::Error) -> OptionFileError {
-    let file = path.to_owned();
-    |cause| OptionFileError::Unreadable { file, cause }
+fn unreadable_error(path: &Path) -> impl FnOnce(io::Error) -> Problem {
+    move |cause| {
+        Problem::from_error(&cause)
+            .prefixed(format!("cannot read the option file {}: ", path.display()))
+    }
 }
 
 /// Returns the contents of a file, or `None` if it is world-writable.
@@ -315,7 +285,7 @@ fn trim_end(text: &[u8]) -> &[u8] {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Vec<String>, OptionFileError> {
+    fn read(text: &str) -> Result<Vec<String>, Problem> {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("a.cnf");
         fs::write(&file, text).expect("a file");
@@ -375,7 +345,7 @@ mod tests {
         found.read_named(&file).expect("no fault");
         assert!(found.settings.is_empty());
         assert_eq!(found.left_out.len(), 1);
-        assert!(!is_about_repeated_include(&found.left_out[0]));
+        assert!(found.repeated.is_empty());
     }
 
     #[test]
@@ -385,6 +355,6 @@ mod tests {
         fs::write(&file, format!("!include {}\n", file.display())).expect("a file");
         let mut found = Found::default();
         found.read_named(&file).expect("no fault");
-        assert!(is_about_repeated_include(&found.left_out[0]), "{found:?}");
+        assert_eq!((found.repeated.len(), found.left_out.len()), (1, 0));
     }
 }

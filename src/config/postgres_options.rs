@@ -8,6 +8,7 @@ use super::access::why_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid_value};
+use crate::problem::problem;
 use crate::store::{AnyField, Extra, Field, Fields, Passwords};
 use crate::system::files::{expand_home, read_text};
 use crate::url::{self, normalise_parameter_name};
@@ -62,7 +63,10 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
         if !own.has(Field::Host) && environment.get(name).is_some() {
             return Err(invalid_value(
                 name,
-                "dblock does not support this variable; specify the host in the URL instead",
+                problem!(
+                    "dblock does not support this variable",
+                    "specify the host in the URL instead"
+                ),
             ));
         }
     }
@@ -72,8 +76,10 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
             .get(name)
             .is_some_and(|value| value == "require")
         {
-            let why = "dblock cannot enforce the value 'require'; set this variable only for the \
-                job, not for dblock itself";
+            let why = problem!(
+                "dblock cannot enforce the value 'require'",
+                "set this variable only for the job, not for dblock itself"
+            );
             return Err(invalid_value(name, why));
         }
     }

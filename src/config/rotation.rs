@@ -8,7 +8,8 @@ use super::settings::credential_variables;
 use super::sourced::{ConfigError, Sourced};
 use crate::job::child::{CaptureError, capture_script_output};
 use crate::lock::to_millis;
-use crate::store::{Field, Fields, LoginSource, StoreError, phrases};
+use crate::problem::{Advice, Cause, Problem, problem};
+use crate::store::{Field, Fields, LoginSource, StoreError};
 
 /// Returns a source that rereads the login by calling `merge`. The source fails if the settings now
 /// name another server, whose password must not be sent to the original server.
@@ -24,7 +25,7 @@ pub(super) fn rereading_login_source(
              password here"
                 .into(),
         )),
-        Err(error) => Err(StoreError::Denied(error.to_string())),
+        Err(error) => Err(StoreError::Denied(error.problem().clone())),
     };
 
     LoginSource {
@@ -50,9 +51,7 @@ pub(super) fn command_login_source(
     let read = move |urgent: Option<Duration>| {
         let password = match urgent {
             Some(limit) => run_password_command(&command, limit, "raise --ttl")?,
-            None => {
-                run_password_command(&command, connect * 4 / 5, phrases::RAISE_CONNECT_TIMEOUT)?
-            }
+            None => run_password_command(&command, connect * 4 / 5, Advice::RaiseConnectTimeout)?,
         };
 
         let mut fields = first.clone();
@@ -73,26 +72,32 @@ pub(super) fn command_login_source(
 fn run_password_command(
     command: &Sourced<String>,
     limit: Duration,
-    remedy: &str,
+    remedy: impl Into<Problem>,
 ) -> Result<String, StoreError> {
-    let message = |what: &str| phrases::password_command_message(&command.origin, what);
+    let message = |what: Problem| {
+        what.prefixed(format!("password-command ({}) ", command.origin))
+            .caused_by(Cause::PasswordCommand)
+    };
     let output = match capture_script_output(&command.value, credential_variables(None), limit) {
         Ok(output) => output,
         Err(CaptureError::TimedOut) => {
             let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));
-            let what = format!("took longer than {limit}; {remedy}");
-            return Err(StoreError::Unreachable(message(&what)));
+            let what = problem!("took longer than {limit}").advise(remedy);
+            return Err(StoreError::Unreachable(message(what)));
         }
         Err(CaptureError::Failed(why)) => {
-            let what = format!("failed: {why}; run the command manually to find the cause");
-            return Err(StoreError::Denied(message(&what)));
+            let what = problem!(
+                "failed: {why}",
+                "run the command manually to find the cause"
+            );
+            return Err(StoreError::Denied(message(what)));
         }
     };
 
     let line = output.strip_suffix('\n').unwrap_or(&output);
     let password = line.strip_suffix('\r').unwrap_or(line);
     if password.is_empty() {
-        return Err(StoreError::Denied(message("printed no password")));
+        return Err(StoreError::Denied(message("printed no password".into())));
     }
     Ok(password.to_owned())
 }

@@ -2,27 +2,37 @@
 
 use std::fmt::Display;
 
+use crate::problem::{Problem, problem};
+
 /// Why the settings cannot be used. The texts contain no secret.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The command line is invalid.
     #[error("{0}")]
-    Usage(String),
+    Usage(Problem),
     /// No store is configured, or a variable or file is invalid.
     #[error("{0}")]
-    Config(String),
+    Config(Problem),
+}
+
+impl ConfigError {
+    pub(crate) fn problem(&self) -> &Problem {
+        let (Self::Usage(problem) | Self::Config(problem)) = self;
+        problem
+    }
 }
 
 /// Returns the error for an invalid value from `origin`.
-pub(super) fn invalid_value(origin: &str, why: impl Display) -> ConfigError {
+pub(super) fn invalid_value(origin: &str, why: impl Into<Problem>) -> ConfigError {
+    let problem = why.into().prefixed(format!("{origin}: "));
     match origin {
-        "--url" => ConfigError::Usage(format!("{origin}: {why}")),
-        _ => ConfigError::Config(format!("{origin}: {why}")),
+        "--url" => ConfigError::Usage(problem),
+        _ => ConfigError::Config(problem),
     }
 }
 
 pub(super) fn not_utf8(name: impl Display) -> ConfigError {
-    ConfigError::Config(format!("{name} is not UTF-8"))
+    ConfigError::Config(problem!("{name} is not UTF-8"))
 }
 
 /// Returns the known name that is most like `name`, if one is like it at all.
@@ -36,13 +46,13 @@ pub(super) fn most_similar_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a
 }
 
 /// Returns the message for a name that is not among the `known` ones.
-pub(super) fn unknown_name_message(name: &str, known: &[&str]) -> String {
+pub(super) fn unknown_name_message(name: &str, known: &[&str]) -> Problem {
     match most_similar_name(name, known) {
-        Some(nearest) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
-        None => format!(
-            "unknown name '{name}'; the supported names are {}",
-            known.join(", ")
-        ),
+        Some(nearest) => problem!("unknown name '{name}'", "did you mean '{nearest}'?"),
+        None => {
+            let known = known.join(", ");
+            problem!("unknown name '{name}'", "the supported names are {known}")
+        }
     }
 }
 

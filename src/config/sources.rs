@@ -17,6 +17,7 @@ use super::sourced::{ConfigError, Sourced, invalid_value, not_utf8};
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
 use crate::masking::without_passwords;
+use crate::problem::{Problem, problem};
 use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand, RefusalAdvice};
 use crate::system::files::{expand_home, is_stream, read_string};
 
@@ -35,28 +36,25 @@ pub(crate) const NO_STORE: &str = "no store is configured";
 pub(crate) fn no_store_error() -> ConfigError {
     let file = writable_file_for_caller(&Environment::from_process());
     if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
-        return ConfigError::Config(format!(
+        return ConfigError::Config(problem!(
             "no store is configured inside this job: a job does not inherit DBLOCK_URL, --url or \
-             --local; either set DBLOCK_URL and add --pass-credentials to the outer 'dblock run', \
-             or put the URL in {file}"
+             --local",
+            "either set DBLOCK_URL and add --pass-credentials to the outer 'dblock run', or put \
+             the URL in {file}"
         ));
     }
 
     let stores = store::offers();
     let names: Vec<_> = stores.iter().map(|store| store.names.join(", ")).collect();
-    ConfigError::Config(format!(
-        "{NO_STORE}: put url = \"mysql://USER@HOST/DATABASE\" in {file} (or set DBLOCK_URL or \
-         --url), or use --local to lock on this host only; see 'dblock help connection' for the \
-         URL formats for {}",
-        names.join(", ")
+    ConfigError::Config(Problem::from(NO_STORE).with_hint(
+        ": ",
+        format!(
+            "put url = \"mysql://USER@HOST/DATABASE\" in {file} (or set DBLOCK_URL or --url), or \
+             use --local to lock on this host only; see 'dblock help connection' for the URL \
+             formats for {}",
+            names.join(", ")
+        ),
     ))
-}
-
-/// Returns the rest of a line that [`no_store_error`] has begun with [`NO_STORE`] and a colon.
-/// The public [`ConfigError`] has no room for the two parts.
-pub(crate) fn advice_for_no_store(line: &str) -> Option<&str> {
-    line.strip_prefix(NO_STORE)
-        .filter(|advice| advice.starts_with(':'))
 }
 
 /// The command line, the environment and the configuration file of one command.
@@ -283,7 +281,7 @@ impl Sources {
             password_command,
             endpoint: address.endpoint().map(Into::into).map_err(|why| {
                 if why.is_located() {
-                    ConfigError::Config(why.to_string())
+                    ConfigError::Config(why.into())
                 } else {
                     invalid_value(&origin, why)
                 }
@@ -402,7 +400,7 @@ fn command_line_layer(args: &StoreArgs, has_login: bool) -> Result<Layer, Config
         if has_login && let Some(value) = value {
             let option = format!("--{}", field.name());
             let Some(text) = value.to_str() else {
-                return Err(ConfigError::Usage(format!("{option} is not UTF-8")));
+                return Err(ConfigError::Usage(problem!("{option} is not UTF-8")));
             };
             layer.fields.set(field, text, &option);
         }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use super::settings::Settings;
 use super::sourced::ConfigError;
 use super::sources::Sources;
+use crate::problem::problem;
 use crate::store::Field;
 
 /// Contains `STORE:FILE`.
@@ -49,10 +50,11 @@ impl Sources {
             return Ok(());
         }
 
-        Err(ConfigError::Config(format!(
-            "this job does not inherit DBLOCK_URL, so the lock would be taken in a different store \
-             ({}); add --pass-credentials to the outer 'dblock run', or choose this command's \
-             store with --url",
+        Err(ConfigError::Config(problem!(
+            "this job does not inherit DBLOCK_URL, so the lock would be taken in a different \
+             store ({})",
+            "add --pass-credentials to the outer 'dblock run', or choose this command's store \
+             with --url",
             settings.endpoint.identity()
         )))
     }

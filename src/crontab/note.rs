@@ -1,17 +1,23 @@
 //! Something to say about a line of a crontab: a problem, a warning, or what has been done.
 
+use crate::problem::Problem;
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LineNote {
     /// Counted from 1.
     pub line: usize,
     pub text: String,
+    /// The end of `text`, if a terminal should show it as a hint when the note is an error.
+    pub hint: String,
 }
 
 impl LineNote {
-    pub(crate) fn new(line: usize, text: impl Into<String>) -> Self {
+    pub(crate) fn new(line: usize, text: impl Into<Problem>) -> Self {
+        let problem = text.into();
         Self {
             line,
-            text: text.into(),
+            text: problem.to_string(),
+            hint: problem.hint(),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::screen::width;
 use super::text::sanitize;
+use crate::problem::Problem;
 
 /// The prefixes that identify an unquoted command after a colon at the end of advice, as in
 /// `do this: dblock init`.
@@ -28,61 +29,31 @@ const SUBCOMMANDS: [&str; 14] = [
 ];
 
 /// What went wrong, and what to do about it.
-pub(crate) struct ErrorMessage<'a> {
-    problem: &'a str,
-    /// The rest of the line, beginning with its punctuation.
-    advice: &'a str,
+pub(crate) struct ErrorMessage {
+    problem: Problem,
     /// Advice that only a terminal gets.
     hint: Option<String>,
 }
 
-impl<'a> ErrorMessage<'a> {
-    pub(crate) fn new(problem: &'a str, advice: &'a str) -> Self {
+impl ErrorMessage {
+    pub(crate) fn new(problem: impl Into<Problem>) -> Self {
         Self {
-            problem,
-            advice,
+            problem: problem.into(),
             hint: None,
         }
     }
 
-    /// Splits a line before its advice. That may be gone: a password without its closing quote is
-    /// masked up to the end of the line.
-    pub(crate) fn from_line_and_advice(line: &'a str, advice: &'a str) -> Self {
-        match line.strip_suffix(advice) {
-            Some(problem) => Self::new(problem, advice),
-            None => Self::new(line, ""),
-        }
-    }
-
-    /// Splits a message at its first semicolon, where the errors of stores and settings begin their advice.
-    /// Their public types hold a single text. A caller that has the two parts uses [`Self::new`].
-    ///
-    /// A semicolon that comes from the user's `input` does not count.
-    pub(crate) fn from_line(line: &'a str, input: &[String]) -> Self {
-        let semicolon = unbreakable_words(line)
-            .into_iter()
-            .filter(|(_, word)| word.ends_with(';'))
-            .map(|(start, word)| start + word.len() - 1)
-            .find(|&at| {
-                !input
-                    .iter()
-                    .any(|text| rest_repeats_tail_after_semicolon(text, &line[at..]))
-            });
-        let (problem, advice) = line.split_at(semicolon.unwrap_or(line.len()));
-        Self::new(problem, advice)
-    }
-
     /// Gives a message that has no advice of its own a hint for the terminal.
     pub(crate) fn or_hint(self, hint: String) -> Self {
-        let hint = self.advice.is_empty().then_some(hint);
+        let hint = self.problem.hint().is_empty().then_some(hint);
         Self { hint, ..self }
     }
 
     /// Returns the lines for a terminal. Only a command or a single word can be wider than `columns`.
     pub(super) fn lines(&self, columns: usize) -> String {
-        let mut text = wrap_paragraph("dblock:", &sanitize(self.problem), columns);
+        let mut text = wrap_paragraph("dblock:", &sanitize(&self.problem.what()), columns);
 
-        let advice = sanitize(self.hint.as_deref().unwrap_or(self.advice));
+        let advice = sanitize(&self.hint.clone().unwrap_or_else(|| self.problem.hint()));
         let advice = advice.trim_start_matches([';', ':', '.', ' ']);
         if !advice.is_empty() {
             text += &wrap_keeping_command_whole("hint:", advice, columns);
@@ -91,16 +62,10 @@ impl<'a> ErrorMessage<'a> {
     }
 }
 
-impl fmt::Display for ErrorMessage<'_> {
+impl fmt::Display for ErrorMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.problem, self.advice)
+        self.problem.fmt(f)
     }
-}
-
-/// Returns whether `rest` begins with all that `text` has from one of its semicolons on.
-fn rest_repeats_tail_after_semicolon(text: &str, rest: &str) -> bool {
-    text.match_indices("; ")
-        .any(|(at, _)| rest.starts_with(&text[at..]))
 }
 
 /// Returns the lines of a message that is no error, for a terminal.
@@ -201,7 +166,9 @@ mod tests {
     #[test]
     fn advice_gets_a_line_of_its_own_only_in_a_terminal() {
         let line = "\"a; b\" isn't free; wait for it, or see 'dblock status 'a; b''";
-        let message = ErrorMessage::from_line(line, &[]).or_hint("unused".to_owned());
+        let problem = Problem::from("\"a; b\" isn't free")
+            .advise("wait for it, or see 'dblock status 'a; b''");
+        let message = ErrorMessage::new(problem).or_hint("unused".to_owned());
         assert_eq!(message.to_string(), line);
         assert_eq!(
             message.lines(36),
@@ -211,8 +178,8 @@ mod tests {
 
     #[test]
     fn a_semicolon_of_the_user_begins_no_hint() {
-        let line = "cannot read /a; rm b: it is missing; create it";
-        let message = ErrorMessage::from_line(line, &["--config=/a; rm b".to_owned()]);
+        let problem = Problem::from("cannot read /a; rm b: it is missing").advise("create it");
+        let message = ErrorMessage::new(problem);
         assert_eq!(
             message.lines(80),
             "dblock: cannot read /a; rm b: it is missing\nhint: create it\n"
@@ -245,9 +212,10 @@ mod tests {
             "@daily job --all",
             "url = \"x\"",
         ] {
-            let line = format!("it has failed; do this: {command}");
+            let problem = Problem::from("it has failed").advise(format!("do this: {command}"));
+            let line = problem.to_string();
             for columns in 0..60 {
-                let lines = ErrorMessage::from_line(&line, &[]).lines(columns);
+                let lines = ErrorMessage::new(problem.clone()).lines(columns);
                 assert!(lines.contains(command), "{lines}");
                 assert!(wrap_notice(&line, columns).contains(command));
             }

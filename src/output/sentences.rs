@@ -6,6 +6,7 @@ use super::suggester::command_for_key;
 use super::text::{format_duration, format_time_from_now, format_time_with_zone, sanitize};
 use crate::lock::{Claimant, Holder, HolderDisplay, Key, Kind, State, Waiter, foremost};
 use crate::masking::shown_command;
+use crate::problem::{Problem, problem};
 use crate::records::journal::Missed;
 use crate::records::repeats::Restart;
 use crate::records::{Mark, MarkKind};
@@ -20,7 +21,7 @@ pub(crate) fn explain_skip(
     start: &ScheduledStart,
     skip_reason: &SkipReason,
     holders: &[Holder],
-) -> String {
+) -> Problem {
     match skip_reason {
         SkipReason::Done {
             host,
@@ -38,49 +39,55 @@ pub(crate) fn explain_skip(
                     format_time_from_now(*skipped_for)
                 ),
             };
-            format!(
-                "\"{key}\" was already done by {host} at {ended}, and is due again at {next}; \
-                 leave out --every to run it now"
+            problem!(
+                "\"{key}\" was already done by {host} at {ended}, and is due again at {next}",
+                "leave out --every to run it now"
             )
         }
-        SkipReason::Running => explain_busy(key, holders),
-        SkipReason::Overrun => explain_not_run(key, start, &explain_busy(key, holders)),
+        SkipReason::Running => explain_busy(key, holders).into(),
+        SkipReason::Overrun => explain_not_run(key, start, explain_busy(key, holders)),
         SkipReason::OutOfTries(count) => {
-            let why = format!(
-                "it has reached the --tries limit (attempts so far: {count}); add --trigger \
-                 manual to run it now"
+            let why = problem!(
+                "it has reached the --tries limit (attempts so far: {count})",
+                "add --trigger manual to run it now"
             );
-            explain_not_run(key, start, &why)
+            explain_not_run(key, start, why)
         }
         SkipReason::AlreadyStarted { host } => {
-            let why = format!(
-                "it was already started on {host}, and --at-most-once does not allow a second \
-                 run; see '{}'",
-                command_for_key("status", key)
+            let status = command_for_key("status", key);
+            let why = problem!(
+                "it was already started on {host}, and --at-most-once does not allow a second run",
+                "see '{status}'"
             );
-            explain_not_run(key, start, &why)
+            explain_not_run(key, start, why)
         }
         SkipReason::TooLate => {
-            let why =
-                "the run would start later than --wait allows; add --trigger manual to run it now";
+            let why = problem!(
+                "the run would start later than --wait allows",
+                "add --trigger manual to run it now"
+            );
             explain_not_run(key, start, why)
         }
         SkipReason::Retired => {
-            format!("this run was skipped because \"{key}\" was retired while it was waiting")
+            problem!("this run was skipped because \"{key}\" was retired while it was waiting")
         }
         SkipReason::Resolved { by } => {
-            format!(
-                "this run was skipped because {by} marked \"{key}\" as resolved; leave out \
-                --every to run it now"
+            problem!(
+                "this run was skipped because {by} marked \"{key}\" as resolved",
+                "leave out --every to run it now"
             )
         }
     }
 }
 
 /// Reports that this host has given up on a due time.
-pub(crate) fn explain_not_run(key: &Key, start: &ScheduledStart, why: &str) -> String {
+pub(crate) fn explain_not_run(
+    key: &Key,
+    start: &ScheduledStart,
+    why: impl Into<Problem>,
+) -> Problem {
     let at = format_time_with_zone(start.due_at, clock::host_time());
-    format!("\"{key}\" was due at {at} and did not run here: {why}")
+    problem!("\"{key}\" was due at {at} and did not run here: ").then(why)
 }
 
 /// Reports that a scheduled job is still waiting for the store.

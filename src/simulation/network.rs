@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::world::{Happening, MILLI, World};
 use crate::job::supervisor::Event;
 use crate::lease::call::{Call, Reply};
+use crate::problem::Problem;
 use crate::schedule::Stage;
 use crate::store::StoreError;
 use crate::store::memory::MemoryStore;
@@ -58,8 +59,8 @@ impl World {
         let late = self.options.ttl.get() * 2;
         let answered = |back| Happening::Arrival(Box::new(call.clone()), Some((sent, back)));
         let unanswered = || Happening::Arrival(Box::new(call.clone()), None);
-        let failed = |kind: fn(String) -> StoreError| {
-            let error = kind(String::new());
+        let failed = |kind: fn(Problem) -> StoreError| {
+            let error = kind(Problem::default());
             let reply = failure(&call, error);
             Happening::Wake(Event::Answer(sent, reply))
         };

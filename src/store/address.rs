@@ -9,9 +9,9 @@ use super::endpoint::Endpoint;
 use super::field::{Extra, Field};
 use super::fields::{Fields, RefusalAdvice};
 use super::keywords;
-use super::phrases::with_advice_for_library;
 use super::secret::Secret;
 use super::url_error::UrlError;
+use crate::problem::Problem;
 use crate::url::{canonical_scheme, is_padding, split_query, takes_password_alone};
 
 /// A parsed URL: the kind of store, and its fields.
@@ -177,7 +177,7 @@ fn error_with_expected_forms(problem: &str) -> UrlError {
 /// See [`Address::read`].
 pub fn endpoint(url: &str, password: Option<Secret>) -> Result<Box<dyn Endpoint>, UrlError> {
     let mut address = Address::read(url, "the URL")
-        .map_err(|error| UrlError::new(with_advice_for_library(&error.to_string())))?;
+        .map_err(|error| UrlError::new(Problem::from(error).for_library()))?;
     address.fields.refusal_advice = RefusalAdvice::Library;
     if let Some(password) = password {
         let mut known = Fields::default();

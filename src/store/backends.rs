@@ -5,6 +5,7 @@ use super::endpoint::{Driver, Endpoint};
 use super::field::Extra;
 use super::url_error::UrlError;
 use crate::lock::Grant;
+use crate::problem::Problem;
 
 /// How to log in to a store, and so which sources besides its URL may contain the
 /// login.
@@ -126,7 +127,7 @@ pub(crate) fn offers() -> Vec<Capabilities> {
 pub(crate) fn refusal(
     endpoint: &dyn Endpoint,
     needs: &[(&'static str, Requirement)],
-) -> Option<String> {
+) -> Option<Problem> {
     let own = endpoint.offers();
     let all = offers();
     needs

@@ -6,6 +6,7 @@ use std::time::Duration;
 use humantime::format_duration;
 
 use crate::lock::{Terms, Ttl};
+use crate::problem::{Problem, problem};
 
 /// A feature that not every store has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,20 +73,20 @@ impl Capabilities {
         option: &str,
         need: Requirement,
         others: &[Self],
-    ) -> Option<String> {
+    ) -> Option<Problem> {
         let own = join_with_or(self.names.iter().copied());
         let [shortest, longest] = self.ttl;
         match need {
-            Requirement::Feature(feature) if self.lacks.contains(&feature) => Some(format!(
+            Requirement::Feature(feature) if self.lacks.contains(&feature) => Some(problem!(
                 "{own} does not support {option}, which {}",
                 feature.needs_one_of(others)
             )),
             Requirement::Ttl(ttl) if !(shortest..=longest).contains(&ttl.get()) => {
                 let nearest = ttl.get().max(shortest).min(longest);
                 let suggestion = format_duration(nearest).to_string().replace(' ', "");
-                Some(format!(
-                    "{option}: {} is outside the range that {own} supports ({} to {}); use \
-                     {option} {suggestion}",
+                Some(problem!(
+                    "{option}: {} is outside the range that {own} supports ({} to {})",
+                    "use {option} {suggestion}",
                     format_duration(ttl.get()),
                     format_duration(shortest),
                     format_duration(longest)
@@ -156,7 +157,9 @@ mod tests {
             plain,
         ];
         let refusal = |capabilities: &Capabilities, option, need| {
-            capabilities.unsupported_reason(option, need, &all)
+            capabilities
+                .unsupported_reason(option, need, &all)
+                .map(|why| why.to_string())
         };
         let closing = Requirement::Feature(Feature::Closing);
         assert_eq!(

@@ -85,7 +85,7 @@ impl dyn Backend + '_ {
     pub(crate) fn check_in(&mut self, call: &CheckIn) -> Result<ScheduleState> {
         let states = self.amend(&call.key, |rows, now| call.apply(rows, now))?;
         let state = ScheduleState::choose_quorum_answer(states)
-            .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
+            .ok_or_else(|| StoreError::Unreachable("there is no server".into()))?;
 
         if state.will_poll() {
             self.pause_until_next_poll();

@@ -2,6 +2,8 @@
 
 use thiserror::Error;
 
+use crate::problem::{Cause, Problem, problem};
+
 pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;
 
 /// A failed call to a store. The texts never contain a secret.
@@ -10,30 +12,51 @@ pub enum StoreError {
     /// Not executed, but a retry makes sense soon: a deadlock, a lock wait timeout,
     /// too many clients.
     #[error("{0}")]
-    Transient(String),
+    Transient(Problem),
     /// No connection could be made. The call was not executed.
     #[error("{0}")]
-    Unreachable(String),
+    Unreachable(Problem),
     /// The connection was lost, or the answer is invalid: **nobody knows whether the
     /// call was executed**.
     #[error("{0}")]
-    Unavailable(String),
+    Unavailable(Problem),
     /// The server is read-only. The call was not executed.
     #[error("{0}")]
-    ReadOnly(String),
+    ReadOnly(Problem),
     /// The login or a privilege was refused, or the connection cannot be made as
     /// required. The call was not executed.
     #[error("{0}")]
-    Denied(String),
+    Denied(Problem),
     /// The tables are missing, or do not fit this version. The call was not executed.
     #[error("{0}")]
-    Schema(String),
+    Schema(Problem),
+}
+
+impl From<StoreError> for Problem {
+    fn from(error: StoreError) -> Self {
+        error.problem().clone()
+    }
 }
 
 impl StoreError {
     /// Returns the error for a feature that the store lacks.
     pub(super) fn not_offered(what: &str) -> Self {
-        Self::Denied(format!("the store does not support {what}"))
+        Self::Denied(problem!("the store does not support {what}"))
+    }
+
+    pub(crate) fn problem(&self) -> &Problem {
+        let (Self::Transient(problem)
+        | Self::Unreachable(problem)
+        | Self::Unavailable(problem)
+        | Self::ReadOnly(problem)
+        | Self::Denied(problem)
+        | Self::Schema(problem)) = self;
+        problem
+    }
+
+    /// Returns whether there was no password to try, because `password-command` has failed.
+    pub(crate) fn is_failed_password_command(&self) -> bool {
+        matches!(self, Self::Denied(problem) if problem.is_caused_by(Cause::PasswordCommand))
     }
 
     /// Returns whether the call may have been executed after all.

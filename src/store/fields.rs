@@ -11,6 +11,7 @@ use super::error::Result;
 use super::field::{AnyField, Extra, Field};
 use super::passwords::Passwords;
 use super::url_error::UrlError;
+use crate::problem::Problem;
 
 pub(super) type UrlFields = Vec<(Field, String)>;
 
@@ -51,7 +52,7 @@ pub(crate) enum RefusalAdvice {
     #[default]
     Settings,
     /// A message about a line of the configuration file that has no effect on this login.
-    UnusedSetting(String),
+    UnusedSetting(Problem),
     /// A program has given the URL and the password, and no settings are read.
     Library,
 }
@@ -134,7 +135,7 @@ impl Fields {
         match self.get(field).map(str::to_ascii_lowercase).as_deref() {
             None | Some("0" | "false") => Ok(false),
             Some("1" | "true") => Ok(true),
-            Some(_) => Err(self.invalid_value(field, &"must be 0 or 1")),
+            Some(_) => Err(self.invalid_value(field, "must be 0 or 1")),
         }
     }
 
@@ -142,13 +143,16 @@ impl Fields {
     pub(super) fn invalid_value(
         &self,
         field: impl Into<AnyField>,
-        why: &dyn fmt::Display,
+        why: impl Into<Problem>,
     ) -> UrlError {
         let field = field.into();
         let name = field.name();
+        let why = why.into();
         match self.text_and_origin(field) {
-            Some((_, origin)) => UrlError::with_known_source(format!("{name} ({origin}): {why}")),
-            None => UrlError::new(format!("{name}: {why}")),
+            Some((_, origin)) => {
+                UrlError::with_known_source(why.prefixed(format!("{name} ({origin}): ")))
+            }
+            None => UrlError::new(why.prefixed(format!("{name}: "))),
         }
     }
 

@@ -2,11 +2,13 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::problem::{Problem, problem};
+
 /// A text counts as a connection string if it begins with one of these keywords.
 const COMMON_KEYWORDS: [&str; 6] = ["host", "dbname", "user", "port", "password", "sslmode"];
 
 /// Returns the URL with the same meaning, or `None` if the text is no such string.
-pub(super) fn to_url(text: &str) -> Option<Result<String, &'static str>> {
+pub(super) fn to_url(text: &str) -> Option<Result<String, Problem>> {
     let (first_keyword, _) = text.split_once('=')?;
     if !COMMON_KEYWORDS.contains(&first_keyword.trim()) {
         return None;
@@ -14,13 +16,15 @@ pub(super) fn to_url(text: &str) -> Option<Result<String, &'static str>> {
     Some(keywords_to_url(text))
 }
 
-fn keywords_to_url(mut rest: &str) -> Result<String, &'static str> {
+fn keywords_to_url(mut rest: &str) -> Result<String, Problem> {
     let mut pairs = Vec::new();
     while !rest.trim().is_empty() {
-        let (keyword, after_keyword) = split_keyword(rest).ok_or(
-            "expected KEYWORD=VALUE; put quotes around a value that \
-                contains spaces",
-        )?;
+        let (keyword, after_keyword) = split_keyword(rest).ok_or_else(|| {
+            problem!(
+                "expected KEYWORD=VALUE",
+                "put quotes around a value that contains spaces"
+            )
+        })?;
         let (value, after_value) =
             split_value(after_keyword).ok_or("a closing quote is missing")?;
 

@@ -11,7 +11,6 @@
 // | `contract.rs` | `Backend`: what every store does, and what it may offer |
 // | `public.rs` | [`Store`]: the few calls that the library offers |
 // | `answers.rs`, `error.rs` | the results of calls |
-// | `phrases.rs` | the words by which dblock recognises its own errors |
 // | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
 // | `backends.rs` | the table of stores |
 // | `keywords.rs` | libpq's connection strings |
@@ -65,7 +64,6 @@ mod mysql;
 mod net;
 mod password_command;
 mod passwords;
-pub(crate) mod phrases;
 #[cfg(feature = "postgres")]
 mod postgres;
 mod public;
@@ -89,6 +87,7 @@ mod url_error;
 mod zookeeper;
 
 pub use crate::lock::answer::{End, Released, Renewed};
+pub use crate::problem::Problem;
 pub use answers::Initialized;
 pub use error::StoreError;
 pub use public::Store;

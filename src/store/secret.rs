@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::problem::{Problem, problem};
 use crate::url::password_in_parameter;
 
 /// A password: never shown, not even by `{:?}`.
@@ -40,12 +41,12 @@ impl Secret {
 
     /// Rejects a part of a URL that contains a password parameter because of a wrong separator.
     /// Messages may show that part, and would leak the password.
-    pub(super) fn reject_embedded_password(text: &str) -> Result<(), &'static str> {
+    pub(super) fn reject_embedded_password(text: &str) -> Result<(), Problem> {
         if password_in_parameter(text.as_bytes()).is_some() {
-            return Err(
-                "the URL has the wrong separator before the password; put '?' before the first \
-                 parameter and '&' before the others",
-            );
+            return Err(problem!(
+                "the URL has the wrong separator before the password",
+                "put '?' before the first parameter and '&' before the others"
+            ));
         }
         Ok(())
     }

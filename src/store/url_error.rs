@@ -2,27 +2,35 @@
 
 use thiserror::Error;
 
+use crate::problem::Problem;
+
 /// An invalid URL, or one that names no store. The text never quotes what could be
 /// part of a password.
 #[derive(Debug, Error, PartialEq, Eq)]
-#[error("{text}")]
+#[error("{problem}")]
 pub struct UrlError {
-    text: String,
+    problem: Problem,
     is_located: bool,
 }
 
+impl From<UrlError> for Problem {
+    fn from(error: UrlError) -> Self {
+        error.problem
+    }
+}
+
 impl UrlError {
-    pub(super) fn new(text: impl Into<String>) -> Self {
+    pub(super) fn new(problem: impl Into<Problem>) -> Self {
         Self {
-            text: text.into(),
+            problem: problem.into(),
             is_located: false,
         }
     }
 
     /// For a text that names the source of the wrong value.
-    pub(super) fn with_known_source(text: String) -> Self {
+    pub(super) fn with_known_source(problem: Problem) -> Self {
         Self {
-            text,
+            problem,
             is_located: true,
         }
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::clock;
+use crate::problem::problem;
 
 /// The largest file with settings, in bytes.
 const SIZE_MAX: u64 = 8 << 20;
@@ -44,7 +45,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut limited = open(path)?.take(SIZE_MAX + 1);
     limited.read_to_end(&mut bytes)?;
     if limited.limit() == 0 {
-        let why = format!("it is larger than {} MiB; check the path", SIZE_MAX >> 20);
+        let why = problem!("it is larger than {} MiB", "check the path", SIZE_MAX >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
     }
     Ok(bytes)
@@ -104,5 +105,5 @@ pub(crate) fn expand_home(path: &Path) -> PathBuf {
 /// Reads a text file that has to be Unicode.
 pub(crate) fn read_string(path: &Path) -> io::Result<String> {
     String::from_utf8(read_text(path)?)
-        .map_err(|_| io::Error::other("it is not UTF-8; save it as UTF-8"))
+        .map_err(|_| io::Error::other(problem!("it is not UTF-8", "save it as UTF-8")))
 }

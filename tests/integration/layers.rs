@@ -8,6 +8,7 @@ use std::path::Path;
 /// The layers from the ground up.
 const LAYERS: &[&str] = &[
     "allocator",
+    "problem",
     "system",
     "fuzz",
     "exit",

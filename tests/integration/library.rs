@@ -92,7 +92,7 @@ const PUBLIC_PATHS: [(&str, &str); 4] = [
     ),
     (
         "store/mod.rs",
-        "End Initialized Released Renewed Store StoreError UrlError",
+        "End Initialized Problem Released Renewed Store StoreError UrlError",
     ),
 ];
 

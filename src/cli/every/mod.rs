@@ -58,7 +58,7 @@ fn parse_interval(text: &str) -> Result<Duration, String> {
         return Err(format!("needs a unit: {0}s or {0}m", text.trim()));
     }
 
-    parse_up_to_a_year(text)
+    parse_up_to_a_year(text).map_err(|why| why.to_string())
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
 use crate::output::text::list_first_names;
 use crate::output::{self, Console, Suggester, command_for_key};
+use crate::problem::problem;
 use crate::records::Ledger;
 use crate::schedule;
 use crate::store::StoreError;
@@ -130,7 +131,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     let overview = read_overview(&mut session, &filter)?;
     if let Some(unread) = &overview.unread {
         // Jobs that appear only in the history would stay unblocked, and run during the maintenance.
-        return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
+        return Err(StoreError::Unavailable(problem!("cannot read {unread}")).into());
     }
 
     let mut keys = overview.keys();

@@ -31,6 +31,7 @@ use crate::lease::events::ConnectMode;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Grant, Key, Owner, Token};
 use crate::output::Console;
+use crate::problem::problem;
 use crate::system::clock::{self, Tick};
 use crate::system::fork::{self, Channel};
 use crate::system::notice::{NoticeListener, notify};
@@ -59,17 +60,27 @@ struct Handover {
 pub(super) fn find_watched_process(pid: i32) -> Result<WatchedProcess, ConfigError> {
     let why = match WatchedProcess::find(Pid::from_raw(pid)) {
         Ok(own) if own.pid() == getpid() => {
-            "that process is dblock itself, which exits immediately; pass the pid of the script \
-             that needs the lock"
+            problem!(
+                "that process is dblock itself, which exits immediately",
+                "pass the pid of the script that needs the lock"
+            )
         }
         Ok(process) => return Ok(process),
         Err(Errno::EPERM) => {
-            "this user is not allowed to signal that process, so dblock could not stop it if the \
-             lease were lost; run dblock as the user who owns the process"
+            problem!(
+                "this user is not allowed to signal that process, so dblock could not stop it if \
+                 the lease were lost",
+                "run dblock as the user who owns the process"
+            )
         }
-        Err(_) => "there is no such process; in a shell script, use $$ for the script's own pid",
+        Err(_) => problem!(
+            "there is no such process",
+            "in a shell script, use $$ for the script's own pid"
+        ),
     };
-    Err(ConfigError::Usage(format!("--while-pid {pid}: {why}")))
+    Err(ConfigError::Usage(
+        why.prefixed(format!("--while-pid {pid}: ")),
+    ))
 }
 
 /// Tells this lease's keeper, if it is on this host, to exit without signalling the watched
@@ -165,10 +176,10 @@ impl Keeper {
         match receive::<Result<(), String>>(&self.channel, limit) {
             Ok(Some(answer)) => answer.map_err(Error::msg),
             Ok(None) => Err(anyhow!("the renewal process died")),
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Err(anyhow!(
-                "the renewal process did not respond in time; this host is too slow \
-                    for such a short TTL"
-            )),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Err(Error::new(problem!(
+                "the renewal process did not respond in time",
+                "this host is too slow for such a short TTL"
+            ))),
             Err(error) => Err(error.into()),
         }
     }

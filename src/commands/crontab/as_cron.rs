@@ -16,26 +16,28 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::machine::{Account, Machine};
+use crate::commands::exits::problem_of;
 use crate::commands::session::Session;
 use crate::config::{ConfigError, Sources};
 use crate::crontab::Launch;
 use crate::exit::{Exit, Status};
 use crate::output::Console;
+use crate::problem::{Problem, problem};
 use crate::store::StoreError;
 use crate::system::{account, fork};
 
 /// An error sent to the parent process. The variants keep enough of its type to choose the exit status.
 #[derive(Serialize, Deserialize)]
 enum ChildError {
-    Unavailable(String),
-    Settings(String),
-    Internal(String),
+    Unavailable(Problem),
+    Settings(Problem),
+    Internal(Problem),
 }
 
 impl From<Error> for ChildError {
     fn from(error: Error) -> Self {
         let exit = Exit::of(&error);
-        let text = format!("{error:#}");
+        let text = problem_of(&error);
         if exit == Status::Unavailable.into() {
             Self::Unavailable(text)
         } else if exit == Status::Internal.into() {
@@ -115,8 +117,9 @@ fn imitate_cron(account: &Account, variables: &[(&str, OsString)]) -> Result<(),
 
 fn become_user(user: &User) -> Result<(), ConfigError> {
     account::become_user(user).map_err(|error| {
-        ConfigError::Config(format!(
-            "cannot switch to the job's user ({error}); run this command as root"
+        ConfigError::Config(problem!(
+            "cannot switch to the job's user ({error})",
+            "run this command as root"
         ))
     })
 }

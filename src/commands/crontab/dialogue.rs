@@ -380,7 +380,7 @@ impl Dialogue {
 }
 
 fn not_confirmed_error() -> Error {
-    ConfigError::Usage("you did not confirm the change".to_owned()).into()
+    ConfigError::Usage("you did not confirm the change".into()).into()
 }
 
 /// Returns a clause as a sentence.

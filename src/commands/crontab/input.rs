@@ -11,6 +11,7 @@ use crate::cli::{CrontabArgs, CrontabFormat as Format};
 use crate::config::{self, ConfigError};
 use crate::crontab::{self, LineNote, NameLookup as _, Table};
 use crate::masking;
+use crate::problem::{Problem, problem};
 
 /// The largest crontab, in bytes.
 pub(super) const SIZE_MAX: u64 = 4 << 20;
@@ -35,7 +36,7 @@ impl<'a> Input<'a> {
             .context("cannot read the crontab")?;
         if size as u64 > SIZE_MAX {
             let why = format!("the input is too large: a crontab is limited to {SIZE_MAX} bytes");
-            return Err(ConfigError::Config(why).into());
+            return Err(ConfigError::Config(why.into()).into());
         }
 
         let (text, is_latin) = match str::from_utf8(bytes) {
@@ -79,10 +80,11 @@ impl<'a> Input<'a> {
             return Ok(());
         };
 
-        let text = format!(
+        let text = problem!(
             "this line is not UTF-8, so the job on line {job} could get a different key here than \
-             on other hosts, and run twice; save this line as UTF-8; if the job \
-             already has a key, keep it by putting '# dblock: --key KEY' above the job"
+             on other hosts, and run twice",
+            "save this line as UTF-8; if the job already has a key, keep it by putting '# dblock: \
+             --key KEY' above the job"
         );
         Err(self.error_for(&LineNote::new(index + 1, text)).into())
     }
@@ -151,7 +153,7 @@ impl<'a> Input<'a> {
     }
 
     /// Formats a note with its location, such as `FILE:LINE`. Masks passwords, because notes quote commands.
-    pub(super) fn describe(&self, LineNote { line, text }: &LineNote) -> String {
+    pub(super) fn describe(&self, LineNote { line, text, .. }: &LineNote) -> String {
         let text = masking::without_passwords(text);
         match self.file {
             Some(path) => format!("{}:{line}: {text}", path.display()),
@@ -160,7 +162,7 @@ impl<'a> Input<'a> {
     }
 
     pub(super) fn error_for(&self, note: &LineNote) -> ConfigError {
-        ConfigError::Config(self.describe(note))
+        ConfigError::Config(Problem::ending_in(&self.describe(note), &note.hint))
     }
 }
 

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::as_cron::run_as_cron;
 use super::declare;
 use super::machine::{Account, Machine};
+use crate::commands::exits::problem_of;
 use crate::commands::listing::{RowFilter, for_each_row};
 use crate::commands::session::Session;
 use crate::commands::trial;
@@ -21,9 +22,9 @@ use crate::crontab::{
 use crate::job::child;
 use crate::lock::{Grant, Key, Owner, Query, Token};
 use crate::output::Console;
+use crate::problem::{Advice, problem};
 use crate::records::Conversion;
 use crate::schedule::Declarer;
-use crate::store::phrases::{self, ShellAdvice};
 use crate::store::{self, Backend, Feature, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
@@ -261,7 +262,7 @@ impl Stores<'_> {
     fn account(&self, launch: &Launch<'_>) -> Result<Account, ConfigError> {
         self.machine.account(launch.user).ok_or_else(|| {
             let name = launch.user.unwrap_or_default();
-            ConfigError::Config(format!("user {name} does not exist on this host"))
+            ConfigError::Config(problem!("user {name} does not exist on this host"))
         })
     }
 }
@@ -405,23 +406,26 @@ fn can_store_output(store: &mut dyn Backend, key: &Key) -> bool {
 /// Replaces advice that is meant for a person at a shell. Cron sees no exported variable, and runs
 /// the jobs as `account` whoever can read the settings. `file` is the configuration file to advise.
 fn with_advice_for_cron(error: Error, account: &Account, file: &str) -> Error {
-    let text = format!("{error:#}");
+    let problem = problem_of(&error);
     let no_variables = "cron does not pass your environment variables to jobs";
 
-    let advised = match phrases::shell_advice(&text) {
-        Some((problem, ShellAdvice::SetPassword)) => format!(
-            "{problem}put the password in a file that only user {} can read, and add the line \
-             password-file = \"PATH\" at the top of {file}, because {no_variables}; {NOT_ONLY_CRON}",
-            account.name
-        ),
-        Some((problem, ShellAdvice::SwitchUser)) => {
-            format!("{problem}grant access to user {}", account.name)
-        }
-        None if error.is::<NoStore>() => format!(
-            "{text}; {no_variables}, so put url = \"mysql://USER@HOST/DATABASE\" into {file}; \
+    let name = &account.name;
+    let advised = if let Some(start) = problem.before(Advice::SetPassword) {
+        start
+            .then(format!(
+                "put the password in a file that only user {name} can read, and add the line \
+                 password-file = \"PATH\" at the top of {file}, because {no_variables}"
+            ))
+            .advise(NOT_ONLY_CRON)
+    } else if let Some(start) = problem.before(Advice::SwitchUser) {
+        start.then(format!("grant access to user {name}"))
+    } else if error.is::<NoStore>() {
+        problem.advise(format!(
+            "{no_variables}, so put url = \"mysql://USER@HOST/DATABASE\" into {file}; \
              {NOT_ONLY_CRON}"
-        ),
-        None => return error,
+        ))
+    } else {
+        return error;
     };
     ConfigError::Config(advised).into()
 }
@@ -440,8 +444,9 @@ fn check_dblock_found_by_cron(program: &str) -> Result<(), ConfigError> {
         Some(version) => format!("cron would run {program} version {version}, which is too old"),
         None => format!("cron cannot start {program}"),
     };
-    Err(ConfigError::Config(format!(
-        "{why}; copy the dblock binary that you are running now to /usr/bin/dblock"
+    Err(ConfigError::Config(problem!(
+        "{why}",
+        "copy the dblock binary that you are running now to /usr/bin/dblock"
     )))
 }
 

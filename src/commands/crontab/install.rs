@@ -24,6 +24,7 @@ use crate::crontab::Launch;
 use crate::exit::Exit;
 use crate::output::screen::{max_width, wrapped};
 use crate::output::{self, Console};
+use crate::problem::problem;
 use crate::system::clock;
 use crate::system::shell::quote;
 
@@ -44,9 +45,11 @@ pub(super) fn install(
         if !is_unsuitable_device(&io::stdin()) {
             io::copy(&mut io::stdin(), &mut io::stdout())?;
         }
-        let why =
-            "--install reads and installs the crontab by itself; do not pipe anything into it";
-        return Err(Error::new(ConfigError::Usage(why.to_owned())).context(UNCHANGED));
+        let why = problem!(
+            "--install reads and installs the crontab by itself",
+            "do not pipe anything into it"
+        );
+        return Err(Error::new(ConfigError::Usage(why)).context(UNCHANGED));
     }
 
     let target = file.map_or(Target::Own, Target::File);
@@ -160,8 +163,11 @@ fn install_crontab(
         installer.wrap_jobs()?
     };
     if !args.yes && !output::can_ask() {
-        let why = "there is no terminal to ask for confirmation; use --yes to accept the proposals";
-        return Err(ConfigError::Usage(why.to_owned()).into());
+        let why = problem!(
+            "there is no terminal to ask for confirmation",
+            "use --yes to accept the proposals"
+        );
+        return Err(ConfigError::Usage(why).into());
     }
 
     if plan.text != input.text {
@@ -196,9 +202,11 @@ fn back_up_and_replace(
 ) -> Result<(), ConfigError> {
     // The questions may have taken a long time.
     if target.read()? != old {
-        let why = "dblock did not replace it, because someone else edited it in the meantime; run \
-            this command again";
-        return Err(ConfigError::Config(why.to_owned()));
+        let why = problem!(
+            "dblock did not replace it, because someone else edited it in the meantime",
+            "run this command again"
+        );
+        return Err(ConfigError::Config(why));
     }
 
     let backup = back_up(name, old)?;
@@ -215,15 +223,17 @@ fn back_up_and_replace(
     // The old version may fit, since the failed attempt has freed its space.
     let is_restored = target.holds(old) || (target.replace(old).is_ok() && target.holds(old));
     if is_restored {
-        return Err(ConfigError::Config(format!(
-            "{failure}; check whether the disk is full, and run this command again; {saved}"
+        return Err(ConfigError::Config(problem!(
+            "{failure}",
+            "check whether the disk is full, and run this command again; {saved}"
         )));
     }
 
     *outcome = Some("the crontab is damaged, and its jobs may not run".to_owned());
-    Err(ConfigError::Config(format!(
-        "{failure}; check whether the disk is full, and then restore the previous version with: \
-         crontab {}",
-        quote(&backup)
+    let backup = quote(&backup);
+    Err(ConfigError::Config(problem!(
+        "{failure}",
+        "check whether the disk is full, and then restore the previous version with: crontab \
+         {backup}"
     )))
 }

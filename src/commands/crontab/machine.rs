@@ -232,7 +232,7 @@ impl CronHost for Machine {
         let settings = match sources.settings() {
             Ok(Some(settings)) => settings,
             Ok(None) => return StoreSetting::Missing,
-            Err(ConfigError::Usage(why)) => return StoreSetting::Refused(why),
+            Err(ConfigError::Usage(why)) => return StoreSetting::Refused(why.to_string()),
             Err(ConfigError::Config(_)) => return StoreSetting::Unknown,
         };
 
@@ -241,7 +241,7 @@ impl CronHost for Machine {
             needs.push(("--ttl", Requirement::Ttl(ttl)));
         }
         match store::refusal(&*settings.endpoint, &needs) {
-            Some(why) => StoreSetting::Refused(why),
+            Some(why) => StoreSetting::Refused(why.to_string()),
             None => StoreSetting::Found {
                 hidden: config::credential_variables(Some(&settings)),
                 has_password_command: settings.password_command.is_some(),

@@ -9,6 +9,7 @@ use crate::config::ConfigError;
 use crate::crontab::{ConvertOptions, Mode};
 use crate::masking;
 use crate::output;
+use crate::problem::problem;
 
 /// Returns the path of this program.
 pub(super) fn program_path() -> Result<String, Error> {
@@ -24,8 +25,11 @@ pub(super) fn convert_options<'a>(
     if let Some(url) = &args.store.url
         && masking::has_password(&url.to_string_lossy())
     {
-        let why = "a password in --url is visible to every user; use password-file instead";
-        return Err(ConfigError::Usage(why.to_owned()));
+        let why = problem!(
+            "a password in --url is visible to every user",
+            "use password-file instead"
+        );
+        return Err(ConfigError::Usage(why));
     }
 
     Ok(ConvertOptions {

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::config::ConfigError;
+use crate::problem::problem;
 use crate::system::{clock, files};
 
 /// After an error, how long to wait for a crontab on standard input. None may ever come.
@@ -25,18 +26,20 @@ pub(super) fn open_input(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigErr
         // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`. The crontab is
         // then on standard input, and has to reach the next command.
         copy_stdin_to_stdout();
-        ConfigError::Config(format!("cannot read {}: {error}", path.display()))
+        ConfigError::Config(problem!("cannot read {}: {error}", path.display()))
     })
 }
 
 fn open_stdin() -> Result<Box<dyn Read>, ConfigError> {
     if io::stdin().is_terminal() {
-        let why = "no crontab file was given; specify one, or add --install to change your own \
-            crontab";
-        return Err(ConfigError::Usage(why.to_owned()));
+        let why = problem!(
+            "no crontab file was given",
+            "specify one, or add --install to change your own crontab"
+        );
+        return Err(ConfigError::Usage(why));
     }
     if is_unsuitable_device(&io::stdin()) {
-        return Err(ConfigError::Config(format!(
+        return Err(ConfigError::Config(problem!(
             "cannot read standard input: {IS_DEVICE}"
         )));
     }

@@ -18,6 +18,7 @@ use nix::unistd::{AccessFlags, access, geteuid};
 use super::machine::belongs_to_caller;
 use crate::config::{self, ConfigError};
 use crate::job::child;
+use crate::problem::problem;
 use crate::system::attributes::copy_attributes;
 use crate::system::clock;
 
@@ -33,7 +34,7 @@ impl Target<'_> {
         match self {
             Self::Own => run_crontab_program("-l", Stdio::null()),
             Self::File(path) => read_file(path).map_err(|error| {
-                ConfigError::Config(format!("cannot read {}: {error}", path.display()))
+                ConfigError::Config(problem!("cannot read {}: {error}", path.display()))
             }),
         }
     }
@@ -47,9 +48,9 @@ impl Target<'_> {
             return Ok(());
         }
 
-        Err(ConfigError::Config(format!(
-            "you do not have permission to replace {}; you must be its owner or root, and have \
-             write access to its directory",
+        Err(ConfigError::Config(problem!(
+            "you do not have permission to replace {}",
+            "you must be its owner or root, and have write access to its directory",
             path.display()
         )))
     }
@@ -75,14 +76,14 @@ impl Target<'_> {
             Self::Own => {
                 // Not a pipe: if dblock died while it wrote to one, half a crontab would be installed.
                 let file = memory_file_with(text).map_err(|error| {
-                    ConfigError::Config(format!(
+                    ConfigError::Config(problem!(
                         "cannot create a temporary file in memory: {error}"
                     ))
                 })?;
                 run_crontab_program("-", file.into()).map(drop)
             }
             Self::File(path) => replace_file(path, text).map_err(|error| {
-                ConfigError::Config(format!("cannot replace {}: {error}", path.display()))
+                ConfigError::Config(problem!("cannot replace {}: {error}", path.display()))
             }),
         }
     }
@@ -96,8 +97,9 @@ fn may_replace(path: &Path) -> bool {
 
 fn run_crontab_program(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
     let output = child::run_to_completion("crontab", &[argument], input).map_err(|error| {
-        ConfigError::Config(format!(
-            "cannot start crontab: {error}; install cron, or specify the file to convert"
+        ConfigError::Config(problem!(
+            "cannot start crontab: {error}",
+            "install cron, or specify the file to convert"
         ))
     })?;
     if output.status.success() {
@@ -111,16 +113,14 @@ fn run_crontab_program(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigEr
     } else {
         message
     };
-    let hint = if why == "no crontab for root" {
-        "; run the command without sudo, as the user who owns the jobs"
+    let failed = problem!("'crontab {argument}' failed: {why}");
+    Err(ConfigError::Config(if why == "no crontab for root" {
+        failed.advise("run the command without sudo, as the user who owns the jobs")
     } else if why.starts_with("no crontab") {
-        "; to convert a file, such as one in /etc/cron.d, use --install FILE"
+        failed.advise("to convert a file, such as one in /etc/cron.d, use --install FILE")
     } else {
-        ""
-    };
-    Err(ConfigError::Config(format!(
-        "'crontab {argument}' failed: {why}{hint}"
-    )))
+        failed
+    }))
 }
 
 fn read_file(path: &Path) -> io::Result<Vec<u8>> {
@@ -194,7 +194,7 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
     }
 
     let failures = failures.join(", ");
-    Err(ConfigError::Config(format!(
+    Err(ConfigError::Config(problem!(
         "cannot save a backup in any of these directories: {failures}"
     )))
 }

@@ -9,9 +9,9 @@ use super::checks::{self, Offset, Timing};
 use crate::commands::probe::call_in_background;
 use crate::commands::trial::{Trial, run_trial, unavailable_error};
 use crate::lock::Ttl;
+use crate::problem::Advice;
 use crate::store::{
     Backend, CLUSTER, Endpoint, Finding, Limits, REPLICA_CHECK, Severity, StoreError, WRITABLE,
-    phrases,
 };
 use crate::system::clock;
 use crate::system::guides::guide;
@@ -184,7 +184,7 @@ fn advice_by_store_kind(
 }
 
 fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str {
-    if phrases::is_locked_account(error) {
+    if error.problem().advises(Advice::CheckUrlIsCurrent) {
         return "first check that the URL is still current: see 'dblock config show'";
     }
     advice_by_store_kind(
@@ -318,9 +318,8 @@ fn run_trial_with_probe(
 
 /// Returns an error without the statements that mend it. The finding about the schema has them.
 fn error_text_without_repair_sql(error: &StoreError) -> String {
-    let text = error.to_string();
-    match phrases::split_off_statements(&text) {
-        Some((problem, _)) => problem.to_owned(),
-        None => text,
+    match error.problem().statements() {
+        Some(_) => error.problem().what(),
+        None => error.to_string(),
     }
 }

@@ -55,8 +55,7 @@ pub(super) fn hidden_system_file_note(path: &Path) -> Option<String> {
 
 /// The settings have been read, so a `password-file` that cannot be read was overridden.
 fn check_overridden_password_file(sources: &Sources) -> Option<Finding> {
-    let error = sources.check_password_file().err()?.to_string();
-    let (problem, _advice) = error.split_once("; ").unwrap_or((&error, ""));
+    let problem = sources.check_password_file().err()?.problem().what();
 
     Some(Finding::warning(
         SETTINGS,

@@ -36,7 +36,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
     let console = session.console;
     if !args.yes && !output::can_ask() {
         let why = "there is no terminal to ask for confirmation: use --yes";
-        return Err(ConfigError::Usage(why.to_owned()).into());
+        return Err(ConfigError::Usage(why.into()).into());
     }
 
     let mut blocks = Vec::new();

@@ -84,7 +84,7 @@ impl Epilogue {
             waited_ms: to_millis(waited),
             held_ms: None,
             renewals: 0,
-            reason: refused.reason,
+            reason: refused.reason.as_ref().map(ToString::to_string),
             interrupted: matches!(refused.kind, RefusalKind::Interrupted),
             due: DueTimes::from_start(start),
             holder: holder.map(|row| StatusRow::new(row, &[])),

@@ -10,6 +10,7 @@ use crate::job::outcome::{Outcome, Unstarted};
 use crate::job::supervisor::Supervisor;
 use crate::lock::{Claimant, Ending, Entry, Grant, Key, Kind, fit_to_column};
 use crate::output::{Console, ErrorMessage, end_reasons};
+use crate::problem::Problem;
 use crate::records::Condition;
 use crate::schedule::{JobEndCause, ScheduledStart};
 use crate::store::RunContext;
@@ -147,14 +148,14 @@ impl RunResult {
             (Outcome::NotStarted(fault), None) if fault.kind == Unstarted::NotFound => {
                 let hint = "check the command's name and path";
                 console.error(
-                    &ErrorMessage::from_line_and_advice(reason, &self.advice)
+                    &ErrorMessage::new(Problem::ending_in(reason, &self.advice))
                         .or_hint(hint.to_owned()),
                 );
             }
-            (Outcome::NotStarted(_), None) => console.error(&ErrorMessage::new(reason, "")),
+            (Outcome::NotStarted(_), None) => console.error(&ErrorMessage::new(reason)),
             (Outcome::Lost(..), None) => {
                 let hint = "check how far the job got before you run it again";
-                console.error(&ErrorMessage::new(reason, "").or_hint(hint.to_owned()));
+                console.error(&ErrorMessage::new(reason).or_hint(hint.to_owned()));
             }
             (_, None) => console.warn(reason),
             (_, Some(MailRole::Reports)) => console.warn(&format_args!("{reason}; {REMARK}")),

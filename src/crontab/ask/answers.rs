@@ -72,7 +72,10 @@ impl Answers {
         let mut draft = self.draft_with_comments(table);
         let edit = Table::read(&draft.text, Some(table.format), host)
             .and_then(|commented| convert(&commented, options, host))
-            .map_err(|note| LineNote::new(draft.original_line(note.line), note.text))?;
+            .map_err(|note| LineNote {
+                line: draft.original_line(note.line),
+                ..note
+            })?;
         draft.text = edit.text;
         Ok(draft)
     }

@@ -8,6 +8,7 @@ use super::job_line::JobLine;
 use super::shell;
 use super::table::Table;
 use crate::crontab::note::LineNote;
+use crate::problem::problem;
 
 /// Returns the key that the comment above a job names.
 pub(in crate::crontab) fn named_key(job: &JobLine<'_>) -> Option<String> {
@@ -36,9 +37,9 @@ pub(in crate::crontab) fn options_in_comment(
 
     let text = job.directive.unwrap_or_default();
     let fail = |what: &str| {
-        job.note(format!(
-            "the comment above this job contains {what}, which is not valid there; '# dblock:' \
-             must be followed by either '{SKIP}' or options for 'dblock run'"
+        job.note(problem!(
+            "the comment above this job contains {what}, which is not valid there",
+            "'# dblock:' must be followed by either '{SKIP}' or options for 'dblock run'"
         ))
     };
     let tokens = shell::tokenize(text).ok_or_else(|| fail("an unclosed quote"))?;

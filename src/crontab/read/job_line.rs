@@ -5,6 +5,7 @@ use super::shell::{self, ShellToken};
 use super::variables::Variables;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
+use crate::problem::{Problem, problem};
 
 /// The `SHELL` and `PATH` that cron gives to a job unless the crontab sets them.
 pub(crate) const DEFAULT_SHELL: &str = "/bin/sh";
@@ -48,7 +49,7 @@ pub(in crate::crontab) struct JobLine<'a> {
 }
 
 impl JobLine<'_> {
-    pub(in crate::crontab) fn note(&self, text: impl Into<String>) -> LineNote {
+    pub(in crate::crontab) fn note(&self, text: impl Into<Problem>) -> LineNote {
         LineNote::new(self.line, text)
     }
 
@@ -117,8 +118,9 @@ impl JobLine<'_> {
 
     pub(in crate::crontab) fn percent_cut_warning(&self) -> Option<LineNote> {
         let what = self.cut?;
-        Some(self.note(format!(
-            "cron truncates the command at the unescaped % within {what}; escape it as \\%"
+        Some(self.note(problem!(
+            "cron truncates the command at the unescaped % within {what}",
+            "escape it as \\%"
         )))
     }
 }

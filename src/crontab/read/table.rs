@@ -8,6 +8,7 @@ use super::shell::TokenKind;
 use super::variables::{Assignments, Variables};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
+use crate::problem::{Problem, problem};
 
 /// The longest line, in bytes. Cron passes a command to the shell as one argument, and this is
 /// Linux's limit for that: see execve(2).
@@ -66,7 +67,10 @@ impl<'a> Table<'a> {
             if whole.contains('\0') {
                 return Err(LineNote::new(
                     line,
-                    "this is not a text file (it contains a NUL byte); save the file as UTF-8",
+                    problem!(
+                        "this is not a text file (it contains a NUL byte)",
+                        "save the file as UTF-8"
+                    ),
                 ));
             }
 
@@ -84,10 +88,15 @@ impl<'a> Table<'a> {
         if let Some((line, _)) = reader.directive {
             let text = match reader.skip_owner {
                 SkipOwner::Missing(_) => {
-                    "the entry that this comment belongs to is gone; remove \
-                    the comment"
+                    problem!(
+                        "the entry that this comment belongs to is gone",
+                        "remove the comment"
+                    )
                 }
-                _ => "this comment has no effect, because no job follows it; move it above its job",
+                _ => problem!(
+                    "this comment has no effect, because no job follows it",
+                    "move it above its job"
+                ),
             };
             reader.add_warning(line, text);
         }
@@ -109,9 +118,9 @@ fn check_line_lengths(lines: &[&str]) -> Result<(), LineNote> {
         return Ok(());
     };
 
-    let text = format!(
-        "this line is longer than the limit of {} KiB; if it is a job, move its command into a \
-         script",
+    let text = problem!(
+        "this line is longer than the limit of {} KiB",
+        "if it is a job, move its command into a script",
         LINE_MAX >> 10
     );
     Err(LineNote::new(index + 1, text))
@@ -218,21 +227,25 @@ impl<'a> TableReader<'a> {
 
         let trailing_comment = job.tail.trim_start().strip_prefix('#');
         if trailing_comment.is_some_and(comments::resembles_directive) {
-            let text = "the comment at the end of this line has no effect; put it on a line above \
-                the job";
+            let text = problem!(
+                "the comment at the end of this line has no effect",
+                "put it on a line above the job"
+            );
             self.add_warning(job.line, text);
         }
         // Debian's crontab(1) lists a carriage return in this way.
         if job.command.ends_with("\\r") {
-            let text = "this line seems to have a Windows line ending; save the crontab with Unix \
-                (LF) line endings";
+            let text = problem!(
+                "this line seems to have a Windows line ending",
+                "save the crontab with Unix (LF) line endings"
+            );
             self.add_warning(job.line, text);
         }
 
         self.jobs.push(job);
     }
 
-    fn add_warning(&mut self, line: usize, text: &str) {
+    fn add_warning(&mut self, line: usize, text: impl Into<Problem>) {
         self.warnings.push(LineNote::new(line, text));
     }
 }
@@ -274,12 +287,17 @@ fn syntax_errors(lines: &[&str]) -> Vec<LineNote> {
     if let Some(first) = lines.first()
         && first.starts_with('\u{feff}')
     {
-        let text = "cron cannot read the byte-order mark; save the file without it";
+        let text = problem!(
+            "cron cannot read the byte-order mark",
+            "save the file without it"
+        );
         errors.push(LineNote::new(1, text));
     }
     if let Some(index) = lines.iter().position(|line| line.ends_with("\r\n")) {
-        let text = "cron treats a Windows line ending as part of the line; save the file with \
-            Unix (LF) line endings";
+        let text = problem!(
+            "cron treats a Windows line ending as part of the line",
+            "save the file with Unix (LF) line endings"
+        );
         errors.push(LineNote::new(index + 1, text));
     }
     if lines.last().is_some_and(|last| !last.ends_with('\n')) {

@@ -21,6 +21,7 @@ use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
 use crate::crontab::read::usage::certain_usage_error;
+use crate::problem::{Problem, problem};
 use crate::system::shell::{quote, quote_for_any_shell};
 
 /// A changed crontab.
@@ -50,7 +51,7 @@ struct Changes {
 }
 
 impl Changes {
-    fn add_note(&mut self, job: &JobLine<'_>, text: impl Into<String>) {
+    fn add_note(&mut self, job: &JobLine<'_>, text: impl Into<Problem>) {
         self.notes.push(job.note(text));
     }
 
@@ -63,7 +64,10 @@ impl Changes {
     ) -> Result<(), LineNote> {
         let length = |command: &str| command.len() + job.tail.trim_end().len();
         if length(&command) > COMMAND_MAX && length(job.command) <= COMMAND_MAX {
-            let why = "Debian's cron would refuse a command this long; move it into a script";
+            let why = problem!(
+                "Debian's cron would refuse a command this long",
+                "move it into a script"
+            );
             return Err(job.note(why));
         }
 

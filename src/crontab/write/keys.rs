@@ -14,6 +14,7 @@ use crate::crontab::read::naming;
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::syntax::span_of;
 use crate::crontab::read::table::Table;
+use crate::problem::problem;
 
 /// How many keys are tried for one job: many times the number of checksums.
 const TRIES: usize = 1 << 20;
@@ -84,9 +85,9 @@ impl Keys {
         let (bare_name, former) = naming::current_and_legacy_name(tokens, has_password);
         let name = format!("{prefix}{bare_name}");
         let checksum = self.find_free_checksum(&name, identity).ok_or_else(|| {
-            job.note(format!(
-                "too many jobs have a key based on the name {name}; choose a key for this job by \
-                 putting '# dblock: --key KEY' above it"
+            job.note(problem!(
+                "too many jobs have a key based on the name {name}",
+                "choose a key for this job by putting '# dblock: --key KEY' above it"
             ))
         })?;
 

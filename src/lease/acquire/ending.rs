@@ -21,8 +21,9 @@ use super::{
 use crate::lease::REFUSAL_PATIENCE;
 use crate::lease::call::{Call, Reply};
 use crate::lock::Grant;
+use crate::problem::{Advice, problem};
 use crate::schedule::Stage;
-use crate::store::{End, StoreError, phrases};
+use crate::store::{End, StoreError};
 use crate::system::clock::Tick;
 
 /// How often a call that cleans up is repeated. The connection may break, especially after a
@@ -135,7 +136,7 @@ impl Acquisition {
         self.retries.reset_count();
 
         let is_refused_login =
-            matches!(error, StoreError::Denied(_)) && !phrases::is_failed_password_command(&error);
+            matches!(error, StoreError::Denied(_)) && !error.is_failed_password_command();
         let mut failures = self.store_contact.note_failure(error, now);
 
         if is_refused_login {
@@ -181,8 +182,8 @@ impl Acquisition {
             // scheduled job whose `password-command` has failed: nothing would start that job
             // again.
             StoreError::Denied(_) => {
-                let is_scheduled_without_password = self.wanted.scheduled_start.is_some()
-                    && phrases::is_failed_password_command(error);
+                let is_scheduled_without_password =
+                    self.wanted.scheduled_start.is_some() && error.is_failed_password_command();
                 !(self.has_begun_waiting()
                     || self.stray_rows.has_own()
                     || is_scheduled_without_password)
@@ -251,9 +252,9 @@ impl Acquisition {
         }
 
         let limit = humantime::format_duration(self.wanted.connect_timeout);
-        let text = format!("no answer from the database within {limit}");
+        let text = problem!("no answer from the database within {limit}");
         self.refusal_for_error(StoreError::Unreachable(
-            phrases::with_advice_for_slow_server(&text),
+            text.advise(Advice::WaitForSlowServer),
         ))
     }
 
@@ -264,7 +265,7 @@ impl Acquisition {
         let has_waited = self.queue.id().is_some() && self.wanted.scheduled_start.is_none();
         match error {
             StoreError::Unreachable(text) if has_waited => {
-                let text = phrases::without_advice_for_slow_server(&text);
+                let text = text.without(Advice::WaitForSlowServer);
                 Refusal::WaitEndedInOutage(StoreError::Unreachable(text))
             }
             error => Refusal::Failed(error),

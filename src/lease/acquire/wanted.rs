@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lock::{Claimant, Demand, Grant, Holder, Key, Kind, Owner, Terms, TimeLimit, Ttl};
 use crate::records::{Condition, Mark};
 use crate::schedule::{ScheduledStart, SkipReason};
-use crate::store::{StoreError, phrases};
+use crate::store::StoreError;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
@@ -62,7 +62,10 @@ impl AcquireParams {
 
     /// Returns the TTL to ask for next, if the server has refused this one as too long.
     pub(super) fn shorter_ttl_after(&self, error: &StoreError) -> Option<Ttl> {
-        let limit = Ttl::new(phrases::ttl_limit_in(error)?).ok()?;
+        let StoreError::Denied(problem) = error else {
+            return None;
+        };
+        let limit = Ttl::new(problem.ttl_limit()?).ok()?;
         (self.may_shorten_ttl && limit < self.ttl).then_some(limit)
     }
 

@@ -405,7 +405,7 @@ impl HeldLease {
             }
             LeasePhase::Releasing(releasing) if now >= releasing.give_up => {
                 let error = releasing.last_error.take().unwrap_or_else(|| {
-                    StoreError::Unavailable("the database is not responding".to_owned())
+                    StoreError::Unavailable("the database is not responding".into())
                 });
                 self.abandon_release(error);
                 None
@@ -549,7 +549,7 @@ impl HeldLease {
             LeasePhase::Proving { .. } => self.reject(Loss::Died.to_string(), now),
             LeasePhase::Held => self.mark_lost(Loss::Died),
             LeasePhase::Releasing(_) => {
-                self.abandon_release(StoreError::Unavailable(Loss::Died.to_string()));
+                self.abandon_release(StoreError::Unavailable(Loss::Died.to_string().into()));
             }
             LeasePhase::Leaving | LeasePhase::Done => {}
         }

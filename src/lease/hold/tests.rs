@@ -189,7 +189,7 @@ fn each_kind_of_error_has_its_effect_on_a_renewal_and_on_a_release() {
         Denied,
         Schema,
     ] {
-        let error = kind("why".to_owned());
+        let error = kind("why".into());
         // At a renewal while the job runs, at the one that confirms a late grant, and at the release.
         let expected = match error {
             Transient(_) | Unreachable(_) | ReadOnly(_) => (Retries, GivesUp, Retries),

@@ -108,7 +108,7 @@ fn as_json(level: &str, message: &str) -> Option<String> {
     line.text()
 }
 
-pub(super) fn write_error(level: &str, message: &ErrorMessage<'_>) {
+pub(super) fn write_error(level: &str, message: &ErrorMessage) {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.printed.push(message.to_string()));
 

@@ -44,12 +44,12 @@ impl Console {
     }
 
     /// Prints why a command has failed, at any verbosity.
-    pub(crate) fn error(self, message: &ErrorMessage<'_>) {
+    pub(crate) fn error(self, message: &ErrorMessage) {
         write_error("warning", message);
     }
 
     /// Prints why a key cannot be acquired, unless `--quiet` is given.
-    pub(crate) fn report_refusal(self, message: &ErrorMessage<'_>) {
+    pub(crate) fn report_refusal(self, message: &ErrorMessage) {
         if !self.quiet {
             write_error("notice", message);
         }

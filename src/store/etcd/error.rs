@@ -5,9 +5,9 @@ use std::io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
 
 use serde_json::Value;
 
+use crate::problem::{Advice, Problem, problem};
 use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
 use crate::store::net::{self, ConnectFailure, FailureKind, Server};
-use crate::store::phrases::SET_PASSWORD;
 use crate::store::tls;
 
 /// Advice for an unhealthy cluster.
@@ -100,8 +100,9 @@ pub(super) fn login_failure(server: &Server, error: &io::Error) -> ConnectFailur
 
     let cause = FailureKind::from_io_error(error);
     let error = match error.kind() {
-        UnexpectedEof | ConnectionReset => Unreachable(format!(
-            "{server} closed the connection without responding; {scheme}. Otherwise, {PORT_ADVICE}"
+        UnexpectedEof | ConnectionReset => Unreachable(problem!(
+            "{server} closed the connection without responding",
+            "{scheme}. Otherwise, {PORT_ADVICE}"
         )),
         InvalidData if tls::explain(error).is_none() => Unreachable(not_etcd_message(server)),
         _ => net::login_error(server, error),
@@ -110,13 +111,13 @@ pub(super) fn login_failure(server: &Server, error: &io::Error) -> ConnectFailur
 }
 
 /// Returns the message for a response that cannot be from etcd.
-pub(super) fn not_etcd_message(server: &Server) -> String {
-    format!("{server} doesn't look like etcd's JSON gateway: {PORT_ADVICE}")
+pub(super) fn not_etcd_message(server: &Server) -> Problem {
+    problem!("{server} doesn't look like etcd's JSON gateway: {PORT_ADVICE}")
 }
 
 /// Returns the error for a watch that the server has ended.
 pub(super) fn watch_ended_error(server: &Server) -> StoreError {
-    Unavailable(format!(
+    Unavailable(problem!(
         "{server} has stopped reporting changes to the key: {HEALTH_ADVICE}"
     ))
 }
@@ -124,21 +125,25 @@ pub(super) fn watch_ended_error(server: &Server) -> StoreError {
 /// Returns the error for a refusal.
 pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreError {
     let says = |part| refusal.message_contains(part);
-    let denied = |what: &str| Denied(format!("{server} {what}"));
-    let transient = |what: &str| Transient(format!("{server} {what}"));
-    let no_login = |why| Denied(format!("cannot log in to {server}: {why}"));
+    let denied = |what: &str| Denied(problem!("{server} {what}"));
+    let transient = |what: &str| Transient(problem!("{server} {what}"));
+    let no_login = |why: Problem| Denied(why.prefixed(format!("cannot log in to {server}: ")));
 
     match refusal.code {
-        UNAUTHENTICATED => no_login(
-            "the server rejected a token that it had just issued; start all members of the \
-             cluster with the same --auth-token setting",
-        ),
-        INVALID if says("authentication failed") => {
-            no_login("the user name or password is wrong; check 'dblock config show'")
-        }
-        INVALID if says("user name") => no_login(&format!(
-            "the server requires authentication; add a user name to the URL, and {SET_PASSWORD}"
+        UNAUTHENTICATED => no_login(problem!(
+            "the server rejected a token that it had just issued",
+            "start all members of the cluster with the same --auth-token setting"
         )),
+        INVALID if says("authentication failed") => no_login(
+            problem!("the user name or password is wrong", "check ").then(Advice::ShowSettings),
+        ),
+        INVALID if says("user name") => no_login(
+            problem!(
+                "the server requires authentication",
+                "add a user name to the URL, and "
+            )
+            .then(Advice::SetPassword),
+        ),
         FORBIDDEN => denied(
             "denied access: grant the account a role with read and write permission on the key \
              prefix dblock/",
@@ -155,18 +160,19 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
             "has authentication enabled, so its gateway refuses client certificates that have a \
              common name (CN): set ssl-cert to a certificate without a CN",
         ),
-        0 if says("HTTPS") => Unreachable(format!(
+        0 if says("HTTPS") => Unreachable(problem!(
             "{server} requires TLS: change etcd:// to etcds:// in the URL"
         )),
-        0 => Unavailable(format!(
-            "{server} returned HTTP {}; this doesn't look like etcd. If you connect through a \
-             proxy, check the proxy. Otherwise, {PORT_ADVICE}",
+        0 => Unavailable(problem!(
+            "{server} returned HTTP {}",
+            "this doesn't look like etcd. If you connect through a proxy, check the proxy. \
+             Otherwise, {PORT_ADVICE}",
             refusal.status
         )),
-        EXHAUSTED if says("space exceeded") => transient(
-            "is full: compact and defragment it, then run 'etcdctl alarm disarm'; to keep \
-                       it from filling up again, start it with --auto-compaction-retention=1h",
-        ),
+        EXHAUSTED if says("space exceeded") => Transient(problem!(
+            "{server} is full: compact and defragment it, then run 'etcdctl alarm disarm'",
+            "to keep it from filling up again, start it with --auto-compaction-retention=1h"
+        )),
         _ if says("no leader") => {
             transient("has no leader: more than half of the cluster's members must be up")
         }
@@ -177,7 +183,7 @@ pub(super) fn refusal_error(server: &Server, refusal: &GatewayError) -> StoreErr
 }
 
 /// Returns the text for a refusal that only the server's administrator can fix.
-fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
+fn administrator_message(server: &Server, refusal: &GatewayError) -> Problem {
     let slow = "timed out waiting for the rest of the cluster";
     let replace = "replace the member that 'etcdctl alarm list' shows";
     let known = [
@@ -200,7 +206,7 @@ fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
         .iter()
         .find(|(part, ..)| refusal.message_contains(part))
     {
-        return format!("{server} {what}: {advice}");
+        return problem!("{server} {what}: {advice}");
     }
 
     let reason: String = refusal
@@ -209,7 +215,7 @@ fn administrator_message(server: &Server, refusal: &GatewayError) -> String {
         .chars()
         .take(MAX_QUOTED_CHARS)
         .collect();
-    format!("{server} refused a request ({reason:?}): see the server's log, and {HEALTH_ADVICE}")
+    problem!("{server} refused a request ({reason:?}): see the server's log, and {HEALTH_ADVICE}")
 }
 
 #[cfg(test)]

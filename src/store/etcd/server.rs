@@ -166,7 +166,7 @@ impl KvBackend for EtcdBackend {
             let range = self.0.ask("kv/range", &request)?;
             if range.more && range.kvs.is_empty() {
                 let text = "the server says that there are more keys, but returns none";
-                return Err(StoreError::Unavailable(text.to_owned()));
+                return Err(StoreError::Unavailable(text.into()));
             }
             pairs.extend(range.kvs);
             if pairs.len() > net::MAX_ELEMENTS {

@@ -18,6 +18,7 @@ use super::contract::{KvBackend, Snapshot};
 use super::state::RecordKind;
 use super::store::KvStore;
 use crate::lock::{Claimant, Entry, Grant, Holder, Key, Kind, Owner, Request, Revocation, Ttl};
+use crate::problem::problem;
 use crate::records::Mark;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
@@ -84,7 +85,7 @@ impl<C: KvBackend> Quorum<C> {
                 .into_iter()
                 .map(|spawned| match spawned {
                     Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
-                    Err(error) => Err(Transient(format!("cannot start a thread: {error}"))),
+                    Err(error) => Err(Transient(problem!("cannot start a thread: {error}"))),
                 })
                 .collect()
         })
@@ -100,7 +101,7 @@ impl<C: KvBackend> Quorum<C> {
             if servers.contains(&number) {
                 call(server)
             } else {
-                Err(Unreachable("the server was not asked".to_owned()))
+                Err(Unreachable("the server was not asked".into()))
             }
         })
     }
@@ -120,7 +121,8 @@ impl<C: KvBackend> Quorum<C> {
             _ => return Ok(answers.into_iter().flatten().collect()),
         };
 
-        let text = format!("{failed} of {all} servers have failed: {worst}");
+        let text =
+            problem!("{failed} of {all} servers have failed: ").then(worst.problem().clone());
         let may_have_taken_effect =
             failed < all || errors.iter().any(|error| error.outcome_unknown());
         if may_have_taken_effect {
@@ -149,7 +151,7 @@ impl<C: KvBackend> Quorum<C> {
             {
                 let why = "the URL lists the same server more than once: 'quorum' needs \
                     independent servers";
-                return Err(Denied(why.to_owned()));
+                return Err(Denied(why.into()));
             }
         }
         Ok(())
@@ -229,7 +231,7 @@ impl<C: KvBackend> Quorum<C> {
         &mut self,
         call: impl Fn(&mut KvStore<C>) -> Result<T>,
     ) -> Result<T> {
-        let mut last = Unreachable("there is no server".to_owned());
+        let mut last = Unreachable("there is no server".into());
         for server in &mut self.servers {
             match call(server) {
                 Err(error) if error.is_retryable() => last = error,
@@ -357,7 +359,7 @@ fn grant_in(answer: &Result<Acquired>) -> Option<&Grant> {
 
 /// Converts an error that occurs when some servers may already have granted the lease.
 fn as_unknown_outcome(error: StoreError) -> StoreError {
-    Unavailable(error.to_string())
+    Unavailable(error.into())
 }
 
 /// Returns the numbers of the servers that have answered.
@@ -489,7 +491,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             return Ok(Renewed::Lost(majority_rows(others, 1)));
         }
         let text = "too few servers renewed the lease: run 'dblock doctor'";
-        Err(Unavailable(text.to_owned()))
+        Err(Unavailable(text.into()))
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
@@ -522,7 +524,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
-        let silent = || Unreachable("the server did not respond".to_owned());
+        let silent = || Unreachable("the server did not respond".into());
         let answers = self
             .ask_majority(|server| server.peek(key, deadline).ok_or_else(silent))
             .ok()?;

@@ -139,7 +139,7 @@ impl<C: KvBackend> KvStore<C> {
 
         let text =
             format!("cannot update the key \"{key}\", because other clients keep changing it");
-        Err(StoreError::Transient(text))
+        Err(StoreError::Transient(text.into()))
     }
 
     /// Sends changes to the server, and notes whether they need a confirmation.
@@ -301,7 +301,7 @@ impl<C: KvBackend> KvStore<C> {
             let more = self.cells.list(last, KEYS_PER_PAGE)?;
             if more.first().is_some_and(|next| Some(&next.key) <= last) {
                 let text = "cannot list all keys, because the server keeps returning the same ones";
-                return Err(StoreError::Unavailable(text.to_owned()));
+                return Err(StoreError::Unavailable(text.into()));
             }
 
             let is_last = more.len() < KEYS_PER_PAGE as usize;
@@ -391,7 +391,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             .filter(|row| row.grant.owner == request.owner);
         let Some(Row { grant, .. }) = &self.own else {
             let text = "the server's response does not include the lease it granted";
-            return Err(StoreError::Unavailable(text.to_owned()));
+            return Err(StoreError::Unavailable(text.into()));
         };
         Ok(Acquired::from_grant(
             grant.clone(),

@@ -72,7 +72,7 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
             "dblock cannot detect such sessions without {}",
             lacking.join(" and ")
         );
-        return Err(StoreError::Denied(text));
+        return Err(StoreError::Denied(text.into()));
     }
     Ok(lines)
 }

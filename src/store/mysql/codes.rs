@@ -1,6 +1,6 @@
 //! What the server's error codes mean, and what to do about them. Pure.
 
-use crate::store::phrases;
+use crate::problem::{Advice, Problem};
 
 /// The class of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,8 +20,8 @@ pub(super) enum ErrorClass {
 }
 
 impl ErrorClass {
-    fn with_advice(self, advice: &str) -> (Self, &str) {
-        (self, advice)
+    fn with_advice(self, advice: impl Into<Problem>) -> (Self, Problem) {
+        (self, advice.into())
     }
 }
 
@@ -32,7 +32,7 @@ pub(super) fn means_full_disk(code: u16) -> bool {
 
 /// Returns an error's meaning, and advice. The codes are those of the MySQL and MariaDB error
 /// references.
-pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
+pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, Problem) {
     use ErrorClass::{Again, Denied, Held, ReadOnly, Schema, Unknown};
     let again = Again.with_advice("try again");
     let read_only = ReadOnly.with_advice("list the primary in the URL");
@@ -75,7 +75,9 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
         1290 if message.contains("read-only") || message.contains("read_only") => read_only,
 
         1290 | 1231 => denied, // another option; a check in the session's settings
-        1045 => Denied.with_advice(phrases::SET_PASSWORD_OR_FILE),
+        1045 => {
+            Denied.with_advice(Problem::from(Advice::SetPassword).then(" or DBLOCK_PASSWORD_FILE"))
+        }
         1044 | 1142 | 1143 | 1227 | 1370 => Denied.with_advice(
             "check the URL, or have an administrator run the SQL from 'dblock init \
                 --print-sql'",
@@ -96,9 +98,17 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
             another authentication plugin",
         ),
         1665 => Denied.with_advice("set binlog_format to ROW or MIXED"),
-        1698 => Denied.with_advice(phrases::USE_PASSWORD_OR_SWITCH_USER),
+        1698 => Denied.with_advice(
+            Problem::from("use an account with a password, or ")
+                .then(Advice::SwitchUser)
+                .then(" through the socket"),
+        ),
         1820 | 1862 => Denied.with_advice("set a new password with ALTER USER"),
-        3118 | 4151 => Denied.with_advice(phrases::CHECK_URL_OR_UNLOCK),
+        3118 | 4151 => Denied.with_advice(Problem::from(Advice::CheckUrlIsCurrent).then(
+            ", because after a move the old account must stay locked; if the URL is \
+                    right, make sure the account has a password, and unlock it with ALTER USER \
+                    ... ACCOUNT UNLOCK",
+        )),
         // The server has locked the account by itself, after too many failed logins.
         3955 => Denied.with_advice(
             "correct the password, and unlock the account with ALTER USER ... ACCOUNT UNLOCK",
@@ -108,8 +118,8 @@ pub(super) fn look_up(code: u16, message: &str) -> (ErrorClass, &'static str) {
             .with_advice("correct the password, and unblock the account with FLUSH PRIVILEGES"),
         4501 => Denied.with_advice("use MySQL Router's read-write port, which is 6446 by default"),
 
-        1146 => Schema.with_advice(phrases::CREATE_WITH_INIT),
-        1054 => Schema.with_advice(phrases::RUN_INIT),
+        1146 => Schema.with_advice(Advice::RunInit.worded("create them with 'dblock init'")),
+        1054 => Schema.with_advice(Advice::RunInit),
         1064 => Schema.with_advice("dblock needs at least MySQL 5.7 or MariaDB 10.5"),
         1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column
         // Somebody has added a unique key, a foreign key or a CHECK.

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use super::database::Database;
 use super::error::{greeting_failure, login_failure};
 use super::protocol::{Connection, PacketStream};
+use crate::problem::problem;
 use crate::store::StoreError;
 use crate::store::net::{ConnectFailure, Dial, Dialer, Peer};
 
@@ -33,8 +34,12 @@ pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection,
     let (packets, greeting) = PacketStream::read_greeting(dial.open_plain()?, dial)
         .map_err(|error| greeting_failure(&error, dial.server))?;
     if is_vitess(&greeting.server_version_str()) {
-        let why = "is Vitess, which cannot parse dblock's statements; use MySQL or MariaDB";
-        return Err(StoreError::Denied(format!("{} {why}", dial.server)).into());
+        let server = dial.server;
+        let why = problem!(
+            "{server} is Vitess, which cannot parse dblock's statements",
+            "use MySQL or MariaDB"
+        );
+        return Err(StoreError::Denied(why).into());
     }
 
     let encrypted = packets.is_encrypted();
@@ -74,10 +79,9 @@ fn fall_back_to_socket(
     }
 
     if let StoreError::Denied(text) | StoreError::Unreachable(text) = &mut failure.error {
-        *text += &format!(
-            "; to reach the server through this host's socket, set socket={path} in \
-            the URL"
-        );
+        *text = text.clone().advise(format!(
+            "to reach the server through this host's socket, set socket={path} in the URL"
+        ));
     }
     Err(failure)
 }

@@ -56,7 +56,7 @@ impl Database {
             None => false,
             Some("row") => true,
             Some(_) => {
-                return Err(fields.invalid_value(Field::Lock, &"the only valid value is 'row'"));
+                return Err(fields.invalid_value(Field::Lock, "the only valid value is 'row'"));
             }
         };
 

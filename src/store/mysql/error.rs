@@ -7,11 +7,11 @@ use mysql::{DriverError, Error, MySqlError};
 
 use super::codes::{self, ErrorClass};
 use super::session::PRESET_CLOCK;
+use crate::problem::{Cause, problem};
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
 use crate::store::net::{self, ConnectFailure, FailureKind, Server, ServerAddress, is_timeout};
-use crate::store::phrases::TABLES_ARE_MISSING;
 use crate::store::quotation::quote;
 use crate::store::tls::{self, TlsFault};
 
@@ -65,8 +65,9 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
         return classify_server_error(sent, server);
     }
     let Some(cause) = stream_error(error) else {
-        return Unavailable(format!(
-            "{server} sent an invalid response; check any proxy in front of it"
+        return Unavailable(problem!(
+            "{server} sent an invalid response",
+            "check any proxy in front of it"
         ));
     };
 
@@ -82,40 +83,46 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
         ErrorKind::InvalidData => "TLS failed",
         _ => "the network failed",
     };
-    Unavailable(format!(
-        "lost the connection to {server}: {why}; check the server and the network"
+    Unavailable(problem!(
+        "lost the connection to {server}: {why}",
+        "check the server and the network"
     ))
 }
 
 fn classify_server_error(sent: &MySqlError, server: &Server) -> StoreError {
     let (meaning, advice) = codes::look_up(sent.code, &sent.message);
     let text = format!("{} ({})", quote(&sent.message), sent.code);
-    let says = |what| format!("{server} {what}: {text}; {advice}");
-    let tables = |what| Schema(format!("the tables {what}: {text}; {advice}"));
+    let explained = |what: String| problem!("{what}: {text}").advise(advice.clone());
+    let says = |what| explained(format!("{server} {what}"));
+    let tables = |what| explained(format!("the tables {what}"));
 
     match (meaning, sent.code) {
         (ErrorClass::Again | ErrorClass::Held, _) => Transient(says("reports a temporary error")),
         (ErrorClass::Unknown, _) => Unavailable(says("failed")),
         (ErrorClass::ReadOnly, _) => ReadOnly(says("is read-only")),
-        (ErrorClass::Denied, _) if text.contains(PRESET_CLOCK) => Denied(format!(
+        (ErrorClass::Denied, _) if text.contains(PRESET_CLOCK) => Denied(problem!(
             "{server} is a Galera node, and something (such as init_connect or a proxy) overrides \
-             the time in each session; remove that override, because dblock cannot undo it on \
-             Galera"
+             the time in each session",
+            "remove that override, because dblock cannot undo it on Galera"
         )),
         // Only a view needs this privilege.
-        (ErrorClass::Denied, _) if text.contains("SHOW VIEW") => Schema(format!(
+        (ErrorClass::Denied, _) if text.contains("SHOW VIEW") => Schema(problem!(
             "dblock_lock on {server} is a view, but must be a table: {text}"
         )),
         // `login_failure` adds the advice.
         (_, ACCESS_DENIED) if server.password.is_some() => {
-            Denied(format!("{server} refused the login: {text}"))
+            Denied(problem!("{server} refused the login: {text}"))
         }
         (ErrorClass::Denied, _) => Denied(says("refused the request")),
-        (ErrorClass::Schema, 1146) => Schema(format!(
-            "{TABLES_ARE_MISSING} on {server}: {text}; {advice}"
-        )),
-        (ErrorClass::Schema, 1054) => tables(format!("on {server} are from an earlier version")),
-        (ErrorClass::Schema, _) => tables(format!("on {server} do not match dblock's schema")),
+        (ErrorClass::Schema, 1146) => {
+            Schema(tables(format!("are missing on {server}")).caused_by(Cause::MissingTables))
+        }
+        (ErrorClass::Schema, 1054) => {
+            Schema(tables(format!("on {server} are from an earlier version")))
+        }
+        (ErrorClass::Schema, _) => {
+            Schema(tables(format!("on {server} do not match dblock's schema")))
+        }
     }
 }
 
@@ -130,9 +137,10 @@ pub(super) fn login_failure(error: &Error, server: &Server, encrypted: bool) -> 
 
     let error = match handshake_error(error, server).unwrap_or_else(|| classify(error, server)) {
         Unavailable(text) => Unreachable(text),
-        Denied(text) if code == Some(ACCESS_DENIED) => {
-            Denied(text + &password_advice(server, encrypted))
-        }
+        Denied(text) if code == Some(ACCESS_DENIED) => match password_advice(server, encrypted) {
+            Some(advice) => Denied(text.advise(advice)),
+            None => Denied(text),
+        },
         other => other,
     };
     ConnectFailure { error, cause }
@@ -145,7 +153,9 @@ pub(super) fn greeting_failure(error: &Error, server: &Server) -> ConnectFailure
         && let ServerAddress::Hosts(_) = server.address
         && let Unreachable(text) = &mut failure.error
     {
-        *text += "; if the server is running, check the port";
+        *text = text
+            .clone()
+            .advise("if the server is running, check the port");
     }
     failure
 }
@@ -155,25 +165,26 @@ pub(super) fn greeting_failure(error: &Error, server: &Server) -> ConnectFailure
 fn handshake_error(error: &Error, server: &Server) -> Option<StoreError> {
     use DriverError::{PacketOutOfSync, Protocol41NotSet, UnexpectedPacket};
     // Such as the X Protocol on port 33060.
-    let foreign = Unreachable(format!(
-        "the service at {server} does not speak the classic MySQL protocol; check the port, which \
-         is usually 3306"
+    let foreign = Unreachable(problem!(
+        "the service at {server} does not speak the classic MySQL protocol",
+        "check the port, which is usually 3306"
     ));
 
     Some(match error {
         Error::DriverError(PacketOutOfSync | Protocol41NotSet | UnexpectedPacket) => foreign,
         Error::IoError(_) => foreign,
         Error::CodecError(codec) if codec.source().is_none() => foreign,
-        Error::DriverError(DriverError::TlsNotSupported) => Denied(format!(
-            "{server} offers no TLS, but ssl-mode requires it; no password was sent"
+        Error::DriverError(DriverError::TlsNotSupported) => Denied(problem!(
+            "{server} offers no TLS, but ssl-mode requires it",
+            "no password was sent"
         )),
-        Error::DriverError(DriverError::CleartextPluginDisabled) => Denied(format!(
+        Error::DriverError(DriverError::CleartextPluginDisabled) => Denied(problem!(
             "{server} asks for the password in plain text, but dblock does not send it \
              unencrypted: use TLS (ssl-mode=required), or set server-public-key-path to a copy of \
              the server's public key"
         )),
         Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) if plugin == CLEAR_TEXT => {
-            Denied(format!(
+            Denied(problem!(
                 "{server} asks for the password in clear text ({CLEAR_TEXT}), but dblock only \
                  allows this over a Unix socket or with a verified server certificate: set ssl-ca"
             ))
@@ -185,40 +196,41 @@ fn handshake_error(error: &Error, server: &Server) -> Option<StoreError> {
                 None => String::new(),
             };
             let plugin = quote(plugin);
-            Denied(format!(
+            Denied(problem!(
                 "cannot log in to {server}: the account{account} does not exist, or uses the \
-                 authentication plugin '{plugin}', which dblock does not support; it supports \
-                 caching_sha2_password, mysql_native_password, client_ed25519, parsec and \
-                 {CLEAR_TEXT}"
+                 authentication plugin '{plugin}', which dblock does not support",
+                "it supports caching_sha2_password, mysql_native_password, client_ed25519, parsec \
+                 and {CLEAR_TEXT}"
             ))
         }
         _ => match tls::explain(stream_error(error)?)? {
             TlsFault::Permanent(why) | TlsFault::ClientCertificate(why) => {
-                Denied(format!("cannot use TLS with {server}: {why}"))
+                Denied(why.prefixed(format!("cannot use TLS with {server}: ")))
             }
-            TlsFault::Temporary(why) => Unreachable(format!("cannot use TLS with {server}: {why}")),
+            TlsFault::Temporary(why) => {
+                Unreachable(why.prefixed(format!("cannot use TLS with {server}: ")))
+            }
         },
     })
 }
 
 /// Returns advice after "access denied". The server sends that error for a wrong password, for an
 /// account of another host, and for an unmet requirement of the account, such as TLS.
-fn password_advice(server: &Server, encrypted: bool) -> String {
+fn password_advice(server: &Server, encrypted: bool) -> Option<String> {
     const USUAL_CAUSES: &str = "check that the password is correct and that the account exists \
         for this host";
 
-    let Some(password) = &server.password else {
-        return String::new();
-    };
-    if let Some(oddity) = password.describe_oddity() {
-        return format!("; the given password {oddity}");
+    if let Some(oddity) = server.password.as_ref()?.describe_oddity() {
+        return Some(format!("the given password {oddity}"));
     }
 
     let requirement = match server.address {
         ServerAddress::Hosts(_) if !encrypted => "TLS (ssl-mode)",
         ServerAddress::Socket(_) if !encrypted => "TLS (ssl-mode=required)",
         _ if !server.tls.has_identity() => "a client certificate (ssl-cert, ssl-key)",
-        _ => return format!("; {USUAL_CAUSES}"),
+        _ => return Some(USUAL_CAUSES.to_owned()),
     };
-    format!("; {USUAL_CAUSES}; if both are true, the account may require {requirement}")
+    Some(format!(
+        "{USUAL_CAUSES}; if both are true, the account may require {requirement}"
+    ))
 }

@@ -7,8 +7,9 @@ use super::facts::{
     VARIABLES,
 };
 use super::schema::{self, HISTORY, LOCKS};
+use crate::problem::{Advice, Cause};
 use crate::store::sql::{self, SqlClient, StatementResult, Tables as _};
-use crate::store::{Finding, Result, StoreError, phrases};
+use crate::store::{Finding, Result, StoreError};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
 /// while any session sends a four-byte character.
@@ -163,7 +164,7 @@ fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts
         let (why, grant) = match client.ask(statement) {
             Ok(_) => continue,
             Err(StoreError::Denied(text)) => match grant_statement(table, &login) {
-                Some(grant) => ("privileges are missing".to_owned(), Some(grant)),
+                Some(grant) => ("privileges are missing".into(), Some(grant)),
                 None => (text, None),
             },
             // The schema check gives a better message.
@@ -172,10 +173,12 @@ fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts
             {
                 continue;
             }
-            Err(StoreError::Schema(text)) if phrases::lacks_tables(&text) => (text, None),
+            Err(StoreError::Schema(text)) if text.is_caused_by(Cause::MissingTables) => {
+                (text, None)
+            }
             // The checks name no other column, and `dblock init` cannot add this one.
-            Err(StoreError::Schema(text)) if phrases::advises_init(&text) => {
-                ("the column lock_key is missing".to_owned(), None)
+            Err(StoreError::Schema(text)) if text.advises(Advice::RunInit) => {
+                ("the column lock_key is missing".into(), None)
             }
             Err(StoreError::Schema(text)) => (text, None),
             // On a read-only server, EXPLAIN fails for every account.
@@ -185,7 +188,7 @@ fn find_unusable_tables(client: &mut ReconnectingClient, facts: &mut ServerFacts
             }
             // The tables are locked. A later check names the session.
             Err(StoreError::Transient(text)) => {
-                facts.hindrance = Some(text);
+                facts.hindrance = Some(text.to_string());
                 break;
             }
             Err(error) => return Err(error),

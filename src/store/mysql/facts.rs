@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::schema::LOCKS;
+use crate::problem::Problem;
 
 /// Global variables and status counters, by their names in lower case.
 pub(super) type GlobalValues = HashMap<String, String>;
@@ -45,7 +46,7 @@ pub(super) const REQUIRED_TABLES: [&str; 2] = [LOCKS, "dblock_meta"];
 #[derive(Debug)]
 pub(super) struct UnusableTable {
     pub(super) table: &'static str,
-    pub(super) why: String,
+    pub(super) why: Problem,
     /// The statement that grants the missing privileges, if they are the reason.
     pub(super) grant: Option<String>,
 }

@@ -9,6 +9,7 @@ use rustls::pki_types::pem::PemObject as _;
 use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo};
 use x509_parser::public_key::{PublicKey as ParsedKey, RSAPublicKey};
 
+use crate::problem::problem;
 use crate::store::net::Peer;
 use crate::store::tls::KeyFile;
 use crate::store::{Field, Fields, UrlError};
@@ -31,12 +32,12 @@ impl ServerKey {
         let field = Field::ServerPublicKeyPath;
         if let Some(file) = KeyFile::new(fields, field)? {
             let Some(key) = parse(&file.text) else {
-                let why = format!(
-                    "{} is not a public key in PEM format; use a copy of the server's \
-                     public_key.pem",
+                let why = problem!(
+                    "{} is not a public key in PEM format",
+                    "use a copy of the server's public_key.pem",
                     file.path.display()
                 );
-                return Err(fields.invalid_value(field, &why));
+                return Err(fields.invalid_value(field, why));
             };
             return Ok(Self::Known(Arc::new(key)));
         }

@@ -20,6 +20,7 @@ use super::protocol::Connection;
 use super::session::ROLLBACK;
 use super::sql::{SQL, lock_name, lock_name_suffix};
 use crate::lock::{Grant, Key, Ttl};
+use crate::problem::problem;
 use crate::store::net::Dialer;
 use crate::store::sql::{Result, SqlClient, join};
 use crate::store::{Finding, Limits, LockingSession, StoreError};
@@ -83,10 +84,11 @@ impl RowLock {
                     .leave_replica(&mut dialer)
                     .map_err(|no_primary| no_primary.error)?,
                 Fitness::Unfit(why) => {
-                    return Err(StoreError::Denied(format!(
+                    return Err(StoreError::Denied(problem!(
                         "{server} is {why}, so 'lock=row' would only lock out clients of the same \
-                         node; remove 'lock=row' from the URL, because the lease alone is enough \
-                         on such a cluster"
+                         node",
+                        "remove 'lock=row' from the URL, because the lease alone is enough on \
+                         such a cluster"
                     )));
                 }
             }
@@ -96,7 +98,7 @@ impl RowLock {
         let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0)");
         let answer = connection.query(&packet).map_err(failed)?.pop();
         let Some(got) = answer.and_then(|answer| answer.cell::<u8>(0)) else {
-            return Err(StoreError::Transient(format!(
+            return Err(StoreError::Transient(problem!(
                 "{server} interrupted dblock while it was acquiring the extra lock for \
                  'lock=row': try again"
             )));

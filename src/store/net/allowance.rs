@@ -7,6 +7,8 @@ use std::io;
 
 use thiserror::Error;
 
+use crate::problem::{Problem, problem};
+
 const MAX_BYTES: usize = 256 << 20;
 /// The elements of arrays, or the rows, columns and results of SQL.
 pub(crate) const MAX_ELEMENTS: usize = 1_000_000;
@@ -30,10 +32,10 @@ impl Oversized {
         error.get_ref()?.downcast_ref().copied()
     }
 
-    pub(crate) fn message(self, server: &impl std::fmt::Display) -> String {
-        format!(
-            "{server} sent {self}, which is more than dblock accepts; check the server, and any \
-             proxy in front of it"
+    pub(crate) fn message(self, server: &impl std::fmt::Display) -> Problem {
+        problem!(
+            "{server} sent {self}, which is more than dblock accepts",
+            "check the server, and any proxy in front of it"
         )
     }
 }

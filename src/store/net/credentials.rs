@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::server_address::Peer;
-use crate::store::phrases::{with_advice_for_library, without_advice_to_set_password};
+use crate::problem::{Advice, Problem};
 use crate::store::{Field, Fields, LoginSource, Passwords, RefusalAdvice, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
@@ -66,7 +66,7 @@ pub(super) struct Keyring {
 pub(super) struct Candidates {
     pub(super) all: Vec<Credentials>,
     /// The text to append to the error if the server refuses all candidates.
-    pub(super) remark: Option<String>,
+    pub(super) remark: Option<Problem>,
 }
 
 impl Keyring {
@@ -93,13 +93,14 @@ impl Keyring {
     }
 
     /// Returns the text of a refused login, with advice that fits the source of the credentials.
-    pub(super) fn explain_refusal(&self, refusal: String) -> String {
+    pub(super) fn explain_refusal(&self, refusal: Problem) -> Problem {
         match &self.refusal_advice {
             RefusalAdvice::Settings => refusal,
             RefusalAdvice::UnusedSetting(message) => {
-                format!("{}; {message}", without_advice_to_set_password(&refusal))
+                let problem = refusal.before_clause(Advice::SetPassword);
+                problem.unwrap_or(refusal).advise(message.clone())
             }
-            RefusalAdvice::Library => with_advice_for_library(&refusal),
+            RefusalAdvice::Library => refusal.for_library(),
         }
     }
 
@@ -134,7 +135,7 @@ impl Keyring {
         let (mut all, mut remark) = match read {
             Some(Ok(fields)) => (Credentials::all_from_fields(&fields), None),
             Some(Err(error)) if is_command && accepted.is_none() => return Err(error),
-            Some(Err(error)) => (Vec::new(), Some(error.to_string())),
+            Some(Err(error)) => (Vec::new(), Some(error.into())),
             None => (self.initial.clone(), None),
         };
 
@@ -142,7 +143,7 @@ impl Keyring {
             Some(accepted) => {
                 let has_settings = !matches!(self.refusal_advice, RefusalAdvice::Library);
                 if has_settings && all.contains(&accepted) {
-                    remark = Some(UNCHANGED_ADVICE.to_owned());
+                    remark = Some(UNCHANGED_ADVICE.into());
                 }
                 vec![accepted]
             }
@@ -169,7 +170,7 @@ struct RefusedLogin {
     credentials: Credentials,
     peer: String,
     at: Tick,
-    text: String,
+    text: Problem,
     /// Whether the peer has accepted a login since then.
     has_login_followed: bool,
 }
@@ -182,7 +183,7 @@ pub(super) enum PasswordStatus {
     /// fail, the server may have caught up with a password change in the files.
     SecondChoice,
     /// It is too early to retry these credentials. Contains the peer's error message.
-    Resting(String),
+    Resting(Problem),
 }
 
 impl RefusedLogins {
@@ -215,12 +216,12 @@ impl RefusedLogins {
         }
     }
 
-    pub(super) fn note_refusal(&self, credentials: &Credentials, peer: &Peer, text: &str) {
+    pub(super) fn note_refusal(&self, credentials: &Credentials, peer: &Peer, text: &Problem) {
         self.lock_recent().push(RefusedLogin {
             credentials: credentials.clone(),
             peer: peer.to_string(),
             at: clock::now(),
-            text: text.to_owned(),
+            text: text.clone(),
             has_login_followed: false,
         });
     }

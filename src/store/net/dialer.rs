@@ -13,6 +13,7 @@ use super::server_address::{Peer, ServerAddress};
 use super::sleeper::Sleeper;
 use super::stream::Stream;
 use super::url::Host;
+use crate::problem::{Problem, problem};
 use crate::store::{Canceller, Connected, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
 
@@ -79,7 +80,7 @@ pub(crate) struct Dialer {
     /// The hosts that have been read-only since the last success.
     read_only: HashSet<usize>,
     /// The latest transient error from a writable host since the last success.
-    writer_error: Option<String>,
+    writer_error: Option<Problem>,
     /// The hosts that failed while the latest connection was being made. Cleared when a call
     /// succeeds.
     failed_hosts: BTreeMap<usize, StoreError>,
@@ -187,10 +188,10 @@ impl Dialer {
         self.read_only.clear();
         StoreError::ReadOnly(match count {
             1 => text,
-            _ => format!(
-                "none of the servers ({}) accepts writes: {text}",
+            _ => text.prefixed(format!(
+                "none of the servers ({}) accepts writes: ",
                 self.server
-            ),
+            )),
         })
     }
 
@@ -250,7 +251,7 @@ impl Dialer {
         log_in: impl Fn(&Dial<'_>) -> Result<T, ConnectFailure>,
     ) -> Result<T> {
         if self.peek_deadline.is_some() {
-            return Err(StoreError::Unreachable(format!(
+            return Err(StoreError::Unreachable(problem!(
                 "not connected to {}",
                 self.server
             )));
@@ -376,12 +377,12 @@ impl Dialer {
             }
         }
 
-        let parts: Vec<String> = first_refusal
+        let problem = first_refusal
             .map(|refusal| self.server.keyring.explain_refusal(refusal))
             .into_iter()
             .chain(candidates.remark.clone())
-            .collect();
-        Err(StoreError::Denied(parts.join("; ")).into())
+            .reduce(Problem::advise);
+        Err(StoreError::Denied(problem.unwrap_or_default()).into())
     }
 
     /// Tries each address of each host once. `log_in` gets the fields of a [`Dial`]. One host's
@@ -496,7 +497,7 @@ impl Dialer {
         }
 
         if let StoreError::Unreachable(text) = &mut last.error {
-            *text += &format!("; {}", refusal.error);
+            *text = text.clone().advise(refusal.error);
         }
         last
     }
@@ -554,7 +555,7 @@ mod tests {
         let replica = || StoreError::ReadOnly("replica".into());
         dialer.fail_over(StoreError::Transient("locked".into()));
         let error = dialer.fail_over(replica());
-        assert!(matches!(error, StoreError::Transient(text) if text == "locked"));
+        assert!(matches!(error, StoreError::Transient(text) if text.to_string() == "locked"));
         dialer.note_success();
         assert!(dialer.fail_over(replica()).is_retryable());
         assert!(!dialer.fail_over(replica()).is_retryable());
@@ -565,10 +566,10 @@ mod tests {
         let is_retryable = |hosts: [&str; 2]| {
             let reached = two_hosts().connect(|dial| match hosts[dial.host] {
                 "plain" => Err(ConnectFailure {
-                    error: StoreError::Denied(String::new()),
+                    error: StoreError::Denied("".into()),
                     cause: FailureKind::Mismatch,
                 }),
-                "down" => Err(StoreError::Unreachable(String::new()).into()),
+                "down" => Err(StoreError::Unreachable("".into()).into()),
                 _ => Ok(()),
             });
             reached.map_err(|error| error.is_retryable())
@@ -624,7 +625,7 @@ mod tests {
                 let is_right = server.password() == Some(valid);
                 is_right
                     .then_some(())
-                    .ok_or(StoreError::Denied(String::new()).into())
+                    .ok_or(StoreError::Denied("".into()).into())
             });
             assert_eq!(login.is_ok(), valid != "neither");
             assert_eq!(tried.into_inner().join(" "), expected);
@@ -638,8 +639,8 @@ mod tests {
         let mut is_retryable = |hosts: [&str; 2]| {
             dialer.server.forget_refusals();
             let reached = dialer.connect(|dial| match hosts[dial.host] {
-                "refuses" => Err(StoreError::Denied(String::new()).into()),
-                "down" => Err(StoreError::Unreachable(String::new()).into()),
+                "refuses" => Err(StoreError::Denied("".into()).into()),
+                "down" => Err(StoreError::Unreachable("".into()).into()),
                 _ => Ok(()),
             });
             reached.map_err(|error| error.is_retryable())

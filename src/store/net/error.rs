@@ -7,8 +7,8 @@ use std::io::{self, ErrorKind};
 use super::allowance::Oversized;
 use super::server::Server;
 use super::server_address::ServerAddress;
+use crate::problem::{Advice, Problem, problem};
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
-use crate::store::phrases::with_advice_for_slow_server;
 use crate::store::tls::{TlsFault, explain, is_protocol_mismatch};
 use crate::system::errors;
 
@@ -59,11 +59,11 @@ impl From<StoreError> for ConnectFailure {
 }
 
 /// Adds the advice after a connection has timed out. A database that sleeps when idle needs it.
-fn with_advice_if_slow(text: String, error: &io::Error) -> String {
+fn with_advice_if_slow(text: Problem, error: &io::Error) -> Problem {
     if !is_timeout(error) {
         return text;
     }
-    with_advice_for_slow_server(&text)
+    text.advise(Advice::WaitForSlowServer)
 }
 
 /// A read from a socket that times out returns EAGAIN (socket(7), SO_RCVTIMEO).
@@ -76,9 +76,9 @@ pub(crate) fn connection_lost(server: &impl Display, error: &io::Error) -> Store
     Unavailable(if let Some(limit) = Oversized::find(error) {
         limit.message(server)
     } else if is_timeout(error) {
-        format!("no answer from {server} before the timeout")
+        problem!("no answer from {server} before the timeout")
     } else {
-        format!("lost the connection to {server}: {}", describe(error))
+        describe(error).prefixed(format!("lost the connection to {server}: "))
     })
 }
 
@@ -89,38 +89,48 @@ pub(crate) fn login_error(server: &impl Display, error: &io::Error) -> StoreErro
     }
 
     let why = describe(error);
-    let tls = format!("cannot use TLS with {server}: {why}");
+    let tls = why
+        .clone()
+        .prefixed(format!("cannot use TLS with {server}: "));
+    let unreached = why.prefixed(format!("cannot reach {server}: "));
     match explain(error) {
         Some(TlsFault::Temporary(_)) if !is_protocol_mismatch(error) => Unreachable(tls),
         Some(_) => Denied(tls),
         None if is_timeout(error) || is_hang_up(error) => {
-            let text = format!(
-                "cannot reach {server}: {why}; if the server is running, check the port number \
-                 and whether that port uses TLS"
+            let text = unreached.advise(
+                "if the server is running, check the port number and whether that port \
+                    uses TLS",
             );
             Unreachable(with_advice_if_slow(text, error))
         }
-        None => Unreachable(format!("cannot reach {server}: {why}")),
+        None => Unreachable(unreached),
     }
 }
 
 /// Returns the error for a connection that could not be made.
 pub(super) fn connect_error(address: &ServerAddress, error: &io::Error) -> StoreError {
     use ErrorKind::{InvalidFilename, NotADirectory, NotFound, PermissionDenied};
+    let unreached = format!("cannot reach {address}: ");
     let why = match (address, error.kind()) {
         (ServerAddress::Socket(_), PermissionDenied | NotADirectory | InvalidFilename) => {
-            return Denied(format!("cannot reach {address}: {}", describe(error)));
+            return Denied(describe(error).prefixed(unreached));
         }
         // A server removes its socket while it restarts.
         (ServerAddress::Socket(_), NotFound) => {
-            "there is no such socket; check that the path is correct and that the server is running"
+            problem!(
+                "there is no such socket",
+                "check that the path is correct and that the server is running"
+            )
         }
         (_, PermissionDenied) => {
-            "the connection was blocked locally; check this host's firewall and security policy"
+            problem!(
+                "the connection was blocked locally",
+                "check this host's firewall and security policy"
+            )
         }
-        _ => &with_advice_if_slow(describe(error), error),
+        _ => with_advice_if_slow(describe(error), error),
     };
-    Unreachable(format!("cannot reach {address}: {why}"))
+    Unreachable(why.prefixed(unreached))
 }
 
 /// Says which hosts are replicas, and what is wrong with each of the others. Hosts are given by their
@@ -129,22 +139,22 @@ pub(crate) fn no_primary_message(
     server: &Server,
     replicas: &BTreeSet<usize>,
     failures: &BTreeMap<usize, StoreError>,
-) -> String {
+) -> Problem {
     let name = |host: &usize| server.with_only_host(*host).to_string();
     let replicas: Vec<_> = replicas.iter().map(name).collect();
     let mut text = match &replicas[..] {
-        [one] => format!("{one} is read-only"),
-        all => format!("{} are read-only", all.join(" and ")),
+        [one] => problem!("{one} is read-only"),
+        all => problem!("{} are read-only", all.join(" and ")),
     };
     if failures.is_empty() {
-        text += "; wait for the failover to end, or list the primary in the URL";
+        text = text.advise("wait for the failover to end, or list the primary in the URL");
     }
 
     // The error of a login names the whole list of hosts.
     let all_hosts = server.to_string();
     for (host, error) in failures {
-        text += ", and another host failed: ";
-        text += &error.to_string().replace(&all_hosts, &name(host));
+        let failure = error.problem().clone().renamed(&all_hosts, &name(host));
+        text = text.then(", and another host failed: ").then(failure);
     }
     text
 }
@@ -154,10 +164,13 @@ pub(crate) fn no_primary_message(
 pub(super) fn resolve_error(name: &str, error: &io::Error) -> StoreError {
     let why = match error.raw_os_error() {
         Some(_) => errors::describe(error),
-        None if is_timeout(error) => "the lookup timed out; check your DNS servers".to_owned(),
-        None => "no address was found; check the host name and your DNS servers".to_owned(),
+        None if is_timeout(error) => problem!("the lookup timed out", "check your DNS servers"),
+        None => problem!(
+            "no address was found",
+            "check the host name and your DNS servers"
+        ),
     };
-    Unreachable(format!("cannot look up the host {name}: {why}"))
+    Unreachable(why.prefixed(format!("cannot look up the host {name}: ")))
 }
 
 fn is_hang_up(error: &io::Error) -> bool {
@@ -168,7 +181,7 @@ fn is_hang_up(error: &io::Error) -> bool {
     )
 }
 
-fn describe(error: &io::Error) -> String {
+fn describe(error: &io::Error) -> Problem {
     if let Some(
         TlsFault::Permanent(why) | TlsFault::ClientCertificate(why) | TlsFault::Temporary(why),
     ) = explain(error)
@@ -176,17 +189,19 @@ fn describe(error: &io::Error) -> String {
         return why;
     }
     match error.kind() {
-        _ if is_timeout(error) => "timed out with no answer",
-        _ if is_hang_up(error) => "connection closed by the remote host",
+        _ if is_timeout(error) => "timed out with no answer".into(),
+        _ if is_hang_up(error) => "connection closed by the remote host".into(),
         ErrorKind::ConnectionRefused => {
-            "connection refused; check that the address is correct and that the server is running"
+            problem!(
+                "connection refused",
+                "check that the address is correct and that the server is running"
+            )
         }
         ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable | ErrorKind::NetworkDown => {
-            "no route to host; check the address and the network"
+            problem!("no route to host", "check the address and the network")
         }
-        _ => return errors::describe(error),
+        _ => errors::describe(error),
     }
-    .to_owned()
 }
 
 #[cfg(test)]

@@ -162,7 +162,7 @@ fn after_three_refusals_even_a_new_password_has_to_wait() {
             refusals.password_status(&with(password), &peer),
             PasswordStatus::Untried
         );
-        refusals.note_refusal(&with(password), &peer, "wrong");
+        refusals.note_refusal(&with(password), &peer, &"wrong".into());
     }
     assert_eq!(
         refusals.password_status(&with("fourth"), &peer),

@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::{Ipv6Addr, SocketAddr};
 
 use super::url::{Host, UrlSyntax, parse_hosts, parse_port};
+use crate::problem::{Problem, problem};
 use crate::store::{Field, Fields, UrlError};
 
 /// Longest path of a Unix socket in bytes, without the final zero (unix(7), `sun_path`).
@@ -35,13 +36,16 @@ impl ServerAddress {
         let protocol = fields.get(Field::Protocol).map(str::to_ascii_lowercase);
         let is_local = host.is_none_or(|host| host == "localhost");
 
-        let wrong = |field, why: &str| Err(fields.invalid_value(field, &why));
+        let wrong = |field, why: Problem| Err(fields.invalid_value(field, why));
         match (protocol.as_deref(), socket) {
-            (Some("socket"), None) => wrong(Field::Protocol, "no socket path is specified"),
+            (Some("socket"), None) => wrong(Field::Protocol, "no socket path is specified".into()),
             (Some("socket"), _) if needs_tcp => wrong(
                 Field::SslMode,
-                "this store does not support TLS over a Unix socket; a local socket needs no \
-                 encryption, so set ssl-mode=preferred, or connect over TCP instead",
+                problem!(
+                    "this store does not support TLS over a Unix socket",
+                    "a local socket needs no encryption, so set ssl-mode=preferred, or connect \
+                     over TCP instead"
+                ),
             ),
             (Some("socket"), Some(path)) => Self::from_socket_path(fields, path),
             (None, Some(path)) if is_local && !needs_tcp => Self::from_socket_path(fields, path),
@@ -51,7 +55,7 @@ impl ServerAddress {
             (None | Some("tcp"), _) => {
                 Self::from_host_list(fields, host.unwrap_or("localhost"), url.port)
             }
-            _ => wrong(Field::Protocol, "must be tcp or socket"),
+            _ => wrong(Field::Protocol, "must be tcp or socket".into()),
         }
     }
 
@@ -63,7 +67,7 @@ impl ServerAddress {
                  {SOCKET_MAX}: use a shorter path, for example through a symbolic link to the \
                  socket's directory"
             );
-            return Err(fields.invalid_value(Field::Socket, &why));
+            return Err(fields.invalid_value(Field::Socket, why));
         }
         Ok(Self::Socket(path.to_owned()))
     }
@@ -71,7 +75,7 @@ impl ServerAddress {
     fn from_host_list(fields: &Fields, list: &str, default_port: u16) -> Result<Self, UrlError> {
         let port = match fields.get(Field::Port) {
             Some(digits) => parse_port(digits).ok_or_else(|| {
-                fields.invalid_value(Field::Port, &"must be a number from 1 to 65535")
+                fields.invalid_value(Field::Port, "must be a number from 1 to 65535")
             })?,
             None => default_port,
         };
@@ -83,7 +87,7 @@ impl ServerAddress {
         };
         hosts
             .map(Self::Hosts)
-            .map_err(|why| fields.invalid_value(Field::Host, &why))
+            .map_err(|why| fields.invalid_value(Field::Host, why))
     }
 
     /// Returns the number of hosts to choose from.

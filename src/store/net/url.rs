@@ -8,7 +8,7 @@ use std::net::Ipv6Addr;
 
 use percent_encoding::percent_decode_str;
 
-use crate::store::phrases::SET_PASSWORD;
+use crate::problem::{Advice, Problem, problem};
 use crate::store::tls::TlsMode;
 use crate::store::{Field, Secret, UrlError, UrlFields};
 use crate::url::{UrlParts, normalise_parameter_name, password_in_parameter};
@@ -39,7 +39,7 @@ impl UrlSyntax {
         ))
     }
 
-    fn parse(&self, rest: &str) -> Result<UrlFields, String> {
+    fn parse(&self, rest: &str) -> Result<UrlFields, Problem> {
         let parts = split_checked(rest)?;
         let mut fields = self.parse_before_query(parts)?;
         self.add_parameters(parts.query, &mut fields)?;
@@ -54,7 +54,7 @@ impl UrlSyntax {
     }
 
     /// Returns the fields in the login, the hosts and the path.
-    fn parse_before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, String> {
+    fn parse_before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, Problem> {
         let hosts = parse_hosts(parts.hosts, self.port)?;
         // A URL is taken literally: without a port it means the default port, whatever other
         // sources say. Only `localhost` may still turn out to be a socket.
@@ -82,7 +82,7 @@ impl UrlSyntax {
         Ok(fields)
     }
 
-    fn add_parameters(&self, query: &str, fields: &mut UrlFields) -> Result<(), String> {
+    fn add_parameters(&self, query: &str, fields: &mut UrlFields) -> Result<(), Problem> {
         // A syntax error is reported even if an unknown name precedes it.
         let mut pairs = Vec::new();
         for (place, pair) in numbered_pairs(query) {
@@ -102,7 +102,7 @@ impl UrlSyntax {
                 .iter()
                 .any(|(earlier, text)| *earlier == field && *text != value);
             if has_other_value && !may_repeat {
-                return Err(format!(
+                return Err(problem!(
                     "{} is set to two different values: remove one of them",
                     field.name()
                 ));
@@ -125,7 +125,7 @@ impl UrlSyntax {
         &self,
         name: &str,
         unknown: impl Fn() -> String,
-    ) -> Result<Option<Field>, String> {
+    ) -> Result<Option<Field>, Problem> {
         let name = normalise_parameter_name(name);
         let name = match name.as_str() {
             "user" | "username" => return Ok(Some(Field::User)),
@@ -142,9 +142,9 @@ impl UrlSyntax {
             // Clients disagree on whether these check the server's identity.
             "ssl" | "usessl" | "tls" => {
                 let modes = "ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled";
-                return Err(format!(
-                    "the parameters 'ssl', 'useSSL' and 'tls' are not supported; \
-                    to configure TLS, use {modes}"
+                return Err(problem!(
+                    "the parameters 'ssl', 'useSSL' and 'tls' are not supported",
+                    "to configure TLS, use {modes}"
                 ));
             }
             "unixsocket" | "socketpath" => "socket",
@@ -159,18 +159,17 @@ impl UrlSyntax {
             .find(|known| normalise_parameter_name(known) == name)
         {
             Some(known) => Ok(Field::named(known)),
-            None => Err(format!(
-                "{}; the supported parameters are {}",
-                unknown(),
+            None => Err(Problem::from(unknown()).advise(format!(
+                "the supported parameters are {}",
                 supported.join(", ")
-            )),
+            ))),
         }
     }
 }
 
 /// Splits the part of a URL after the scheme's colon. An ambiguous one is refused: hosts that are
 /// meant to share a lock would silently each get their own.
-pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
+pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, Problem> {
     let rest = rest
         .strip_prefix("//")
         .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
@@ -183,29 +182,36 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
     let is_parameter = |part| Field::named(parameter_name(part)).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
-        &with_password_hint(
+        with_password_hint(
             "the URL ends with a space or contains a control character, such as a tab or a newline",
         )
     } else if rest.contains('#') {
-        &with_password_hint("a URL must not contain '#'")
+        with_password_hint("a URL must not contain '#'")
     } else if login.is_empty() && hosts.contains(':') && path.contains('@') {
-        &with_password_hint(
+        with_password_hint(
             "the URL is ambiguous: the '@' after the first '/' could be the end of a password or \
              part of the path",
         )
     } else if hosts.ends_with(')') {
-        "the tcp(…) syntax is not supported; use plain HOST:PORT instead"
+        problem!(
+            "the tcp(…) syntax is not supported",
+            "use plain HOST:PORT instead"
+        )
     } else if path.split([',', ';']).skip(1).any(is_host) {
-        "the URL seems to have a host name after the path; specify the path once, after the last \
-         host, as in //HOST1,HOST2/PATH; if a ',' or ';' is part of the path, encode it as %2C or \
-         %3B"
+        problem!(
+            "the URL seems to have a host name after the path",
+            "specify the path once, after the last host, as in //HOST1,HOST2/PATH; if a ',' or \
+             ';' is part of the path, encode it as %2C or %3B"
+        )
     } else if path.split('&').skip(1).any(is_parameter) {
-        "the path seems to contain a parameter; put '?' before the first parameter, or encode '&' \
-         as %26 if it is part of the path"
+        problem!(
+            "the path seems to contain a parameter",
+            "put '?' before the first parameter, or encode '&' as %26 if it is part of the path"
+        )
     } else {
         return Ok(parts);
     };
-    Err(why.to_owned())
+    Err(why)
 }
 
 /// Returns each `NAME=VALUE` of a query with its place, by which a message may name it.
@@ -234,7 +240,7 @@ pub(crate) fn unknown_parameter_message(query: &str, place: usize) -> String {
     )
 }
 
-pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), String> {
+pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), Problem> {
     let (name, value) = match pair.split_once('=') {
         Some(parts) => parts,
         None if Field::named(pair).is_some_and(Field::is_switch) => (pair, "1"),
@@ -264,7 +270,7 @@ impl fmt::Display for Host {
 }
 
 impl Host {
-    fn parse(text: &str, default_port: u16) -> Result<Self, String> {
+    fn parse(text: &str, default_port: u16) -> Result<Self, Problem> {
         let (encoded_name, after) = Self::split_after_name(text)?;
         let port = match after {
             "" => default_port,
@@ -285,7 +291,7 @@ impl Host {
     }
 
     /// Splits `db:33` into `db` and `:33`, or `[::1]:33` into `::1` and `:33`.
-    fn split_after_name(text: &str) -> Result<(&str, &str), String> {
+    fn split_after_name(text: &str) -> Result<(&str, &str), Problem> {
         if let Some(inside) = text.strip_prefix('[') {
             let (address, after) = inside
                 .split_once(']')
@@ -297,8 +303,10 @@ impl Host {
         }
 
         if text.matches(':').count() > 1 {
-            let why = "the host contains more than one ':'; if it is an IPv6 address, enclose it \
-                in square brackets";
+            let why = problem!(
+                "the host contains more than one ':'",
+                "if it is an IPv6 address, enclose it in square brackets"
+            );
             return Err(with_password_hint(why));
         }
         Ok(text.split_at(text.find(':').unwrap_or(text.len())))
@@ -314,7 +322,7 @@ impl Host {
 }
 
 /// Parses `host[:port][,host…]`, or an empty list.
-pub(super) fn parse_hosts(list: &str, default_port: u16) -> Result<Vec<Host>, String> {
+pub(super) fn parse_hosts(list: &str, default_port: u16) -> Result<Vec<Host>, Problem> {
     if list.is_empty() {
         return Ok(Vec::new());
     }
@@ -342,11 +350,14 @@ pub(crate) fn percent_decode(text: &str) -> Result<String, &'static str> {
 }
 
 /// Adds advice to a syntax error that a password may have caused.
-fn with_password_hint(problem: &str) -> String {
-    format!(
-        "{problem}; percent-encode special characters in the password (@ as %40, / as %2F, # as \
-         %23, ? as %3F), or {SET_PASSWORD}"
-    )
+fn with_password_hint(problem: impl Into<Problem>) -> Problem {
+    problem
+        .into()
+        .advise(
+            "percent-encode special characters in the password (@ as %40, / as %2F, # as %23, \
+            ? as %3F), or ",
+        )
+        .then(Advice::SetPassword)
 }
 
 #[cfg(test)]

@@ -217,8 +217,10 @@ impl ReconnectingClient {
             && let Fault::Io(cause) = fault
             && net::is_timeout(cause)
         {
-            *text += "; this server is a connection pooler, and the job may have used up all of \
-                its connections; to prevent this, give dblock its own pool or account";
+            *text = text.clone().advise(
+                "this server is a connection pooler, and the job may have used up all of \
+                    its connections; to prevent this, give dblock its own pool or account",
+            );
         }
 
         match error {

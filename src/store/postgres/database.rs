@@ -5,6 +5,7 @@ use std::path::Path;
 use nix::unistd::{User, geteuid};
 
 use super::url::URL;
+use crate::problem::problem;
 use crate::store::Field::{self, Host, Port, SslCa, SslCert, SslKey, SslMode};
 use crate::store::net::{Dial, Peer, Server, parse_port};
 use crate::store::{Extra, Fields, UrlError};
@@ -50,7 +51,7 @@ impl Database {
             Some(_) => {
                 return Err(fields.invalid_value(
                     Field::Lock,
-                    &"must be 'session' or left \
+                    "must be 'session' or left \
                 unset",
                 ));
             }
@@ -60,7 +61,7 @@ impl Database {
             Some(("disable", _)) => BindingMode::Disable,
             Some(("require", _)) => BindingMode::Require,
             Some((_, origin)) => {
-                return Err(UrlError::with_known_source(format!(
+                return Err(UrlError::with_known_source(problem!(
                     "channel_binding ({origin}): must be disable, prefer or require"
                 )));
             }
@@ -185,7 +186,7 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         (_, Some("system")) => {
             return Err(fields.invalid_value(
                 SslMode,
-                &"must be verify-full when \
+                "must be verify-full when \
                 sslrootcert=system is set",
             ));
         }
@@ -195,7 +196,7 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         (Some("require" | "required" | "verify-ca"), _) => "verify-ca",
         _ => {
             let why = "must be disable, allow, prefer, require, verify-ca or verify-full";
-            return Err(fields.invalid_value(SslMode, &why));
+            return Err(fields.invalid_value(SslMode, why));
         }
     };
 
@@ -233,7 +234,7 @@ fn translate_host_and_port(fields: &mut Fields) -> Result<(), UrlError> {
         .split(',')
         .map(parse_port)
         .collect::<Option<Vec<_>>>()
-        .ok_or_else(|| fields.invalid_value(Port, &"must be a number from 1 to 65535"))?;
+        .ok_or_else(|| fields.invalid_value(Port, "must be a number from 1 to 65535"))?;
 
     match (&hosts[..], &ports[..]) {
         ([folder], [port]) if folder.starts_with('/') => {
@@ -247,15 +248,17 @@ fn translate_host_and_port(fields: &mut Fields) -> Result<(), UrlError> {
         _ if ports.len() > 1 && ports.len() != hosts.len() => {
             return Err(fields.invalid_value(
                 Port,
-                &"specify either a single port or one port for \
+                "specify either a single port or one port for \
                 each host",
             ));
         }
         _ if hosts.iter().any(|host| host.starts_with('/')) => {
             return Err(fields.invalid_value(
                 Host,
-                &"if a socket is used, it must be the only host; \
-                    remove the other hosts",
+                problem!(
+                    "if a socket is used, it must be the only host",
+                    "remove the other hosts"
+                ),
             ));
         }
         (_, [_]) => {}

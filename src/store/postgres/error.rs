@@ -5,11 +5,11 @@ use std::io;
 use fallible_iterator::FallibleIterator as _;
 use postgres_protocol::message::backend::ErrorFields;
 
+use crate::problem::{Advice, Cause, Problem, problem};
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
 use crate::store::net::{self, ConnectFailure, FailureKind, Server};
-use crate::store::phrases::{self, TABLES_ARE_MISSING};
 use crate::store::quotation::quote;
 
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(super) enum Fault {
     /// A COMMIT succeeded with a warning, as after a cancelled wait for a synchronous standby.
     Unconfirmed(ServerError),
     /// dblock refuses to continue. The text follows the server's name.
-    Unsuitable(String),
+    Unsuitable(Problem),
     /// dblock refuses to send the password, because others on the network could read it.
     Unprotected,
 }
@@ -86,27 +86,34 @@ impl ServerError {
 
     fn explain(&self, server: &Server) -> StoreError {
         let (meaning, advice) = self.class_and_advice();
-        let text = format!("{} ({}){BEFORE_ADVICE}{advice}", self.message, self.code);
+        let advice = match meaning {
+            ErrorClass::Locked => Advice::CheckUrlIsCurrent.worded(advice),
+            ErrorClass::OtherUser => Advice::SwitchUser.worded(advice),
+            ErrorClass::Missing | ErrorClass::Outdated => Advice::RunInit.worded(advice),
+            _ => advice.into(),
+        };
+        let explained = |what: String| {
+            problem!("{what}: {} ({})", self.message, self.code).advise(advice.clone())
+        };
+        let says = |what| explained(format!("{server} {what}"));
+
         match meaning {
-            ErrorClass::Again => Transient(format!("{server} reports a temporary error: {text}")),
-            ErrorClass::Full => Transient(format!("{server} has no free connections: {text}")),
-            ErrorClass::Gone => Unavailable(format!("{server} is unavailable: {text}")),
-            ErrorClass::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
-            ErrorClass::Denied => Denied(format!("{server} refused the request: {text}")),
-            ErrorClass::Missing => Schema(format!("{TABLES_ARE_MISSING} on {server}: {text}")),
-            ErrorClass::Unfit => Schema(format!(
-                "the tables on {server} do not match dblock's schema: {text}"
-            )),
+            ErrorClass::Again => Transient(says("reports a temporary error")),
+            ErrorClass::Full => Transient(says("has no free connections")),
+            ErrorClass::Gone => Unavailable(says("is unavailable")),
+            ErrorClass::ReadOnly => ReadOnly(says("is read-only")),
+            ErrorClass::Denied | ErrorClass::Locked | ErrorClass::OtherUser => {
+                Denied(says("refused the request"))
+            }
+            ErrorClass::Missing => Schema(
+                explained(format!("the tables are missing on {server}"))
+                    .caused_by(Cause::MissingTables),
+            ),
+            ErrorClass::Outdated | ErrorClass::Unfit => Schema(explained(format!(
+                "the tables on {server} do not match dblock's schema"
+            ))),
         }
     }
-}
-
-const BEFORE_ADVICE: &str = "; ";
-
-/// Returns the text of a server's error without dblock's advice, for a caller that has better advice.
-pub(super) fn without_advice(text: &str) -> &str {
-    text.split_once(BEFORE_ADVICE)
-        .map_or(text, |(problem, _)| problem)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,15 +123,18 @@ enum ErrorClass {
     Gone,
     ReadOnly,
     Denied,
+    /// The role may not log in.
+    Locked,
+    /// The server admits only another user of this host.
+    OtherUser,
     Missing,
+    Outdated,
     Unfit,
 }
 
 const SEE_LOG: &str = "see the server's log";
 const SEE_POOL: &str = "check the server and any connection pool in front of it";
 const LOGIN: &str = "check the user name and password";
-const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
-    (sslmode=verify-full), or switch to scram-sha-256 in the server's pg_hba.conf";
 
 /// Pgpool-II reports every failed login as an authentication failure. These texts in the error's
 /// detail identify an outage.
@@ -168,20 +178,22 @@ const STATES: &[(&str, &str, ErrorClass, &str)] = &[
     ("25006", "", ErrorClass::ReadOnly, "put the primary in the URL, or list every host that can \
         become primary"),
     ("28P01", "", ErrorClass::Denied, LOGIN),
-    ("28", "not permitted to log in", ErrorClass::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
+    ("28", "not permitted to log in", ErrorClass::Locked, "first check that the URL is still \
+        current, because after a move the old role must stay locked out; if the URL is right, let \
+        the role log in with ALTER ROLE ... LOGIN"),
     ("28", "role \"", ErrorClass::Denied, "log in as another user, or create this role with the \
         SQL from 'dblock init --print-sql'"),
-    ("28", "Peer", ErrorClass::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
+    ("28", "Peer", ErrorClass::OtherUser, "run dblock as that user, or name a host to use a password"),
     ("28", "certificate", ErrorClass::Denied, "set sslcert and sslkey to this user's certificate and key"),
     ("28", "", ErrorClass::Denied, "check the user name, the sslmode setting, and the server's \
         pg_hba.conf"),
     ("3D000", "", ErrorClass::Denied, "check the database name in the URL, or create the database"),
-    ("3F000 42P01", "", ErrorClass::Missing, phrases::RUN_INIT),
+    ("3F000 42P01", "", ErrorClass::Missing, "run 'dblock init'"),
     ("40", "", ErrorClass::Again, "try again"),
     ("42501", "row-level", ErrorClass::Unfit, "disable row-level security on dblock's tables"),
     ("42501", "", ErrorClass::Denied, "check the URL, or have an administrator run the SQL from \
         'dblock init --print-sql'"),
-    ("42703", "", ErrorClass::Unfit, phrases::RUN_INIT_TO_UPGRADE),
+    ("42703", "", ErrorClass::Outdated, "run 'dblock init' to upgrade them"),
     ("53100", "", ErrorClass::Again, "free some space on the server's disk"),
     ("53300", "", ErrorClass::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
     ("55P03 57014", "", ErrorClass::Again, "run 'dblock doctor' to see what is blocking the tables"),
@@ -204,17 +216,22 @@ impl Fault {
     pub(super) fn exchange_error(&self, server: &Server, before_commit: bool) -> StoreError {
         match self {
             Self::Io(error) => net::connection_lost(server, error),
-            Self::Invalid => Unavailable(format!(
-                "{server} sent an invalid response; check any proxy in front of it"
+            Self::Invalid => Unavailable(problem!(
+                "{server} sent an invalid response",
+                "check any proxy in front of it"
             )),
             Self::Sent(error) if before_commit && !error.is_fatal => error.explain(server),
-            Self::Sent(error) => Unavailable(error.explain(server).to_string()),
-            Self::Unconfirmed(ServerError { message, code, .. }) => Unavailable(format!(
-                "{server} has not confirmed a commit: {message} ({code}); check its synchronous \
-                 standbys"
+            Self::Sent(error) => Unavailable(error.explain(server).into()),
+            Self::Unconfirmed(ServerError { message, code, .. }) => Unavailable(problem!(
+                "{server} has not confirmed a commit: {message} ({code})",
+                "check its synchronous standbys"
             )),
-            Self::Unsuitable(why) => Denied(format!("{server} {why}")),
-            Self::Unprotected => Denied(format!("{server} {UNPROTECTED}")),
+            Self::Unsuitable(why) => Denied(why.clone().prefixed(format!("{server} "))),
+            Self::Unprotected => Denied(problem!(
+                "{server} asks for the password in plain text without TLS",
+                "use TLS (sslmode=verify-full), or switch to scram-sha-256 in the server's \
+                 pg_hba.conf"
+            )),
         }
     }
 
@@ -222,19 +239,19 @@ impl Fault {
     pub(super) fn login_failure(&self, server: &Server) -> ConnectFailure {
         let error = match self {
             Self::Io(error) => net::login_error(server, error),
-            Self::Invalid | Self::Unconfirmed(_) => Unreachable(format!(
-                "the service at {server} does not speak the PostgreSQL protocol; check the port, \
-                 which is usually 5432"
+            Self::Invalid | Self::Unconfirmed(_) => Unreachable(problem!(
+                "the service at {server} does not speak the PostgreSQL protocol",
+                "check the port, which is usually 5432"
             )),
             Self::Sent(error @ ServerError { message, code, .. }) => match error.explain(server) {
                 Unavailable(text) => Unreachable(text),
-                Schema(_) => Denied(format!(
-                    "{server} refused the login: {message} ({code}); check the URL"
+                Schema(_) => Denied(problem!(
+                    "{server} refused the login: {message} ({code})",
+                    "check the URL"
                 )),
                 other => other,
             },
-            Self::Unsuitable(why) => Denied(format!("{server} {why}")),
-            Self::Unprotected => Denied(format!("{server} {UNPROTECTED}")),
+            Self::Unsuitable(_) | Self::Unprotected => self.exchange_error(server, true),
         };
 
         let cause = match self {

@@ -12,31 +12,33 @@ use super::database::{BindingMode, Database, user};
 use super::error::{Fault, invalid_message};
 use super::protocol::Connection;
 use super::scram::{ChannelBinding, ITERATIONS_MAX, Scram};
+use crate::problem::{Advice, Problem, problem};
 use crate::store::StoreError;
 use crate::store::net::{ConnectFailure, Dial, FailureKind, Peer};
-use crate::store::phrases::SET_PASSWORD;
 use crate::store::quotation::quote;
 use crate::store::tls::{self, Certificate};
 
 /// The SQLSTATE of a connection that pg_hba.conf rejects.
 const REJECTED: Option<&str> = Some("28000");
 
-const UNBOUND: &str = "does not offer channel binding, but the channel_binding setting requires \
-    it; the server must use scram-sha-256, and TLS with an RSA or ECDSA certificate";
-const UNVERIFIED: &str = "asks for the password in plain text, but its certificate has not been \
-    verified; set sslmode=verify-full and sslrootcert, or set sslmode=require to trust any server \
-    at that address, or switch to scram-sha-256 in the server's pg_hba.conf";
-const NO_DIRECT_TLS: &str = "the server does not respond to connections that start without TLS, \
-    and dblock does not support sslnegotiation=direct; connect to PostgreSQL itself, or through a \
-    proxy that supports sslnegotiation=postgres";
+fn unbound_fault() -> Fault {
+    Fault::Unsuitable(problem!(
+        "does not offer channel binding, but the channel_binding setting requires it",
+        "the server must use scram-sha-256, and TLS with an RSA or ECDSA certificate"
+    ))
+}
 /// The check of the lock table needs the type `regcollation`, which came with this version.
 const OLDEST_VERSION: u32 = 13;
 
-const UNSUPPORTED: &str = "asks for a login method that dblock does not support, such as GSSAPI \
-    or OAuth; allow scram-sha-256 in the server's pg_hba.conf";
+fn unsupported_fault() -> Fault {
+    Fault::Unsuitable(problem!(
+        "asks for a login method that dblock does not support, such as GSSAPI or OAuth",
+        "allow scram-sha-256 in the server's pg_hba.conf"
+    ))
+}
 
-fn unsuitable_server_fault(why: &str) -> Fault {
-    Fault::Unsuitable(why.to_owned())
+fn unsuitable_server_fault(why: impl Into<Problem>) -> Fault {
+    Fault::Unsuitable(why.into())
 }
 
 /// Connects to a peer. Among several hosts, only a writable one will do.
@@ -72,7 +74,12 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
             && is_unanswered
             && database.asks_for_direct_tls()
         {
-            *text = format!("cannot reach {host}: {NO_DIRECT_TLS}");
+            *text = problem!(
+                "cannot reach {host}: the server does not respond to connections that start \
+                 without TLS, and dblock does not support sslnegotiation=direct",
+                "connect to PostgreSQL itself, or through a proxy that supports \
+                 sslnegotiation=postgres"
+            );
         }
         return Err(failure);
     }
@@ -80,7 +87,10 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     if all.address.host_count() > 1
         && is_read_only(&mut open).map_err(|fault| fault.login_failure(&host))?
     {
-        let why = format!("all of the hosts ({all}) are read-only; add the primary to the URL");
+        let why = problem!(
+            "all of the hosts ({all}) are read-only",
+            "add the primary to the URL"
+        );
         return Err(ConnectFailure {
             error: StoreError::ReadOnly(why),
             cause: FailureKind::Replica,
@@ -120,9 +130,10 @@ pub(super) fn log_in(
         open.ask_for_tls(dial)?;
     }
     if dial.server.tls.is_required() && !open.key.is_encrypted {
-        return Err(unsuitable_server_fault(
-            "offers no TLS, but sslmode requires it; no password was sent",
-        ));
+        return Err(unsuitable_server_fault(problem!(
+            "offers no TLS, but sslmode requires it",
+            "no password was sent"
+        )));
     }
 
     open.send(|output| {
@@ -157,20 +168,27 @@ pub(super) fn log_in(
 }
 
 /// Returns why a server that reports this parameter cannot keep locks.
-fn unfit_reason(name: &str, value: &str, is_examined: bool) -> Option<String> {
-    let other = |name| format!("is {name}, which dblock has not been tested with; use PostgreSQL");
+fn unfit_reason(name: &str, value: &str, is_examined: bool) -> Option<Problem> {
+    let other = |name| {
+        problem!(
+            "is {name}, which dblock has not been tested with",
+            "use PostgreSQL"
+        )
+    };
     match name {
         "crdb_version" => Some(other("CockroachDB")),
         "server_version" if value.contains("-YB-") => Some(other("YugabyteDB")),
-        "server_version" if is_too_old(value) => Some(format!(
-            "is PostgreSQL {}, which is too old; dblock needs {OLDEST_VERSION} or newer",
+        "server_version" if is_too_old(value) => Some(problem!(
+            "is PostgreSQL {}, which is too old",
+            "dblock needs {OLDEST_VERSION} or newer",
             quote(value)
         )),
         // SQL_ASCII stores bytes as they come.
         "server_encoding" if !is_examined && !["UTF8", "SQL_ASCII"].contains(&value) => {
-            Some(format!(
+            Some(problem!(
                 "uses the encoding {} for this database, so it cannot store every character that \
-                 a key may contain; use a database that was created with ENCODING 'UTF8'",
+                 a key may contain",
+                "use a database that was created with ENCODING 'UTF8'",
                 quote(value)
             ))
         }
@@ -204,11 +222,10 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
     let user = user(dial.server);
     let password = database.password(dial);
     let password = password.as_deref().ok_or_else(|| {
-        Fault::Unsuitable(format!(
-            "requires a password for user '{}'; {SET_PASSWORD}_FILE, or add an entry for this server \
-             to ~/.pgpass",
-            quote(user)
-        ))
+        let why = problem!("requires a password for user '{}'", quote(user))
+            .advise(Advice::SetPassword)
+            .then("_FILE, or add an entry for this server to ~/.pgpass");
+        Fault::Unsuitable(why)
     });
 
     let request = next_login_message(open)?;
@@ -219,7 +236,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
         _ => "none",
     };
     if !database.allows_auth_method(method) {
-        let why = format!("offers the login method '{method}', which require_auth forbids");
+        let why = problem!("offers the login method '{method}', which require_auth forbids");
         return Err(Fault::Unsuitable(why));
     }
 
@@ -232,7 +249,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             authenticate_with_scram(open, &Scram::new(binding, nonce), password?)?;
         }
         _ if database.binding == BindingMode::Require => {
-            return Err(unsuitable_server_fault(UNBOUND));
+            return Err(unbound_fault());
         }
         Message::AuthenticationOk => return Ok(()),
         Message::AuthenticationMd5Password(body) => {
@@ -245,7 +262,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             open.send(|output| frontend::password_message(password, output))?;
         }
         Message::AuthenticationGss | Message::AuthenticationSspi => {
-            return Err(unsuitable_server_fault(UNSUPPORTED));
+            return Err(unsupported_fault());
         }
         _ => return Err(Fault::Invalid),
     }
@@ -267,7 +284,11 @@ fn check_may_send_plain_password(open: &Connection, dial: &Dial<'_>) -> Result<(
         return Err(Fault::Unprotected);
     }
     if !dial.server.tls.is_required() {
-        return Err(unsuitable_server_fault(UNVERIFIED));
+        return Err(unsuitable_server_fault(problem!(
+            "asks for the password in plain text, but its certificate has not been verified",
+            "set sslmode=verify-full and sslrootcert, or set sslmode=require to trust any server \
+             at that address, or switch to scram-sha-256 in the server's pg_hba.conf"
+        )));
     }
     Ok(())
 }
@@ -286,8 +307,8 @@ fn choose_channel_binding(
 
     Ok(match hash {
         Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
-        _ if binding == BindingMode::Require => return Err(unsuitable_server_fault(UNBOUND)),
-        _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsuitable_server_fault(UNSUPPORTED)),
+        _ if binding == BindingMode::Require => return Err(unbound_fault()),
+        _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsupported_fault()),
         // Lets the server detect that its offer of channel binding was stripped in transit.
         Some(_) => ChannelBinding::Unrequested,
         None => ChannelBinding::Unsupported,
@@ -302,15 +323,18 @@ fn authenticate_with_scram(
     let first = scram.first_message();
     open.send(|out| frontend::sasl_initial_response(scram.mechanism(), first.as_bytes(), out))?;
 
-    let unproven = "did not prove that it knows the password; check that the address is correct, \
-        and check any proxy in front of the server";
+    let unproven = problem!(
+        "did not prove that it knows the password",
+        "check that the address is correct, and check any proxy in front of the server"
+    );
     let Message::AuthenticationSaslContinue(challenge) = next_login_message(open)? else {
         return Err(unsuitable_server_fault(unproven));
     };
     let proof = scram.prove(password, challenge.data()).ok_or_else(|| {
-        Fault::Unsuitable(format!(
-            "sent an unusable SCRAM challenge; lower scram_iterations to {ITERATIONS_MAX} or less \
-             on the server, then set the password again"
+        Fault::Unsuitable(problem!(
+            "sent an unusable SCRAM challenge",
+            "lower scram_iterations to {ITERATIONS_MAX} or less on the server, then set the \
+             password again"
         ))
     })?;
     open.send(|output| frontend::sasl_response(proof.message.as_bytes(), output))?;

@@ -11,6 +11,7 @@ use postgres_protocol::message::backend::{DataRowBody, Header, Message};
 use postgres_protocol::message::frontend;
 
 use super::error::{Fault, ServerError, invalid_message};
+use crate::problem::problem;
 use crate::store::net::{Dial, Peer, Stream};
 use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock;
@@ -78,7 +79,7 @@ impl Connection {
             }
             b"N" => {}
             b"E" => {
-                let why = "the server is not accepting connections; see its log";
+                let why = problem!("the server is not accepting connections", "see its log");
                 return Err(Fault::Io(io::Error::other(why)));
             }
             _ => return Err(Fault::Invalid),
@@ -92,8 +93,13 @@ impl Connection {
         encode: impl FnOnce(&mut BytesMut) -> io::Result<()>,
     ) -> Result<(), Fault> {
         let mut output = BytesMut::new();
-        let why = "does not accept text that contains a NUL character; remove that character";
-        encode(&mut output).map_err(|_| Fault::Unsuitable(why.into()))?;
+        let why = || {
+            problem!(
+                "does not accept text that contains a NUL character",
+                "remove that character"
+            )
+        };
+        encode(&mut output).map_err(|_| Fault::Unsuitable(why()))?;
 
         self.is_ready = false;
         self.stream.write_all(&output)?;

@@ -7,9 +7,9 @@ use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
 use super::database::user;
-use super::error::without_advice;
+
 use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMING_COMMENT, quote_identifier};
-use crate::store::phrases::{DOES_NOT_EXIST, RUN_INIT};
+use crate::problem::{Advice, Cause, Problem, problem};
 use crate::store::sql::{
     self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow,
     split_statements,
@@ -207,14 +207,16 @@ pub(super) fn schema_queries() -> [String; 3] {
 /// Fails if the lock table does not guarantee mutual exclusion, or would refuse a lease.
 pub(super) fn judge_lock_table([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
     let Some(table) = table.rows.first() else {
-        return Err(StoreError::Schema(format!(
-            "the table {LOCKS} {DOES_NOT_EXIST}: {RUN_INIT}"
-        )));
+        return Err(StoreError::Schema(
+            problem!("the table {LOCKS} does not exist")
+                .advise_inline(Advice::RunInit)
+                .caused_by(Cause::MissingTables),
+        ));
     };
 
     let comment = table.get("comment").unwrap_or_default();
     if let Some(Ok(version @ 2..)) = comment.strip_prefix(VERSION).map(str::parse::<u32>) {
-        return Err(StoreError::Schema(format!(
+        return Err(StoreError::Schema(problem!(
             "the tables have schema version {version}, but this dblock only supports versions up \
              to 1: install a newer dblock"
         )));
@@ -223,12 +225,13 @@ pub(super) fn judge_lock_table([table, columns, keys]: [&StatementResult; 3]) ->
     let fault = table_fault(table)
         .or_else(|| column_fault(&columns.rows))
         .or_else(|| key_fault(&keys.rows, &columns.rows))
+        .map(Problem::from)
         // Last, because `dblock init` would add a dropped `slot`, but not the keys that went with it.
         .or_else(|| addable_column_fault(&columns.rows));
     match fault {
-        Some(fault) => Err(StoreError::Schema(format!(
-            "{fault}; compare the table with the output of 'dblock init --print-sql'"
-        ))),
+        Some(fault) => Err(StoreError::Schema(
+            fault.advise("compare the table with the output of 'dblock init --print-sql'"),
+        )),
         None => Ok(()),
     }
 }
@@ -274,14 +277,12 @@ fn wanted_column_fault(want: &Column, found: &[TextRow]) -> Option<String> {
 }
 
 /// Reports a missing column that `dblock init` can add.
-fn addable_column_fault(found: &[TextRow]) -> Option<String> {
+fn addable_column_fault(found: &[TextRow]) -> Option<Problem> {
     let name = Column::all()
         .filter(|column| column.table == "lock" && column.can_be_added())
         .map(|column| column.name)
         .find(|&name| found.iter().all(|row| row.get("attname") != Some(name)))?;
-    Some(format!(
-        "the table {LOCKS} lacks the column {name}: {RUN_INIT}"
-    ))
+    Some(problem!("the table {LOCKS} lacks the column {name}").advise_inline(Advice::RunInit))
 }
 
 /// Reports a column that is not dblock's, if an INSERT cannot leave it out.
@@ -460,11 +461,12 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
                 state = Initialized::Unchanged;
             }
             Err(StoreError::Denied(why)) if steps[0].statement.starts_with("CREATE SCHEMA") => {
-                let why = without_advice(&why);
+                let why = why.what();
                 let owner = quote_identifier(user(&client.database.server));
-                return Err(StoreError::Denied(format!(
-                    "{why}; the tables must be in a schema named dblock, so ask an administrator \
-                     to run: CREATE SCHEMA dblock AUTHORIZATION {owner}"
+                return Err(StoreError::Denied(problem!(
+                    "{why}",
+                    "the tables must be in a schema named dblock, so ask an administrator to run: \
+                     CREATE SCHEMA dblock AUTHORIZATION {owner}"
                 )));
             }
             Err(other) => return Err(other),

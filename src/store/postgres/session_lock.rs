@@ -10,6 +10,7 @@ use ring::digest::{SHA256, digest};
 
 use super::client::ReconnectingClient;
 use crate::lock::{Grant, Key, Ttl};
+use crate::problem::problem;
 use crate::store::sql::{SqlClient, join};
 use crate::store::{LockingSession, Result, StoreError};
 
@@ -30,7 +31,7 @@ pub(super) fn take(
     ttl: Ttl,
 ) -> Result<bool> {
     if client.is_pooled()? {
-        return Err(StoreError::Denied(format!(
+        return Err(StoreError::Denied(problem!(
             "{client} is a connection pool, where 'lock=session' has no effect: connect to the \
              server itself, or remove that parameter from the URL"
         )));

@@ -1,5 +1,6 @@
 //! The URLs of libpq, and what other clients and hosted services add to them. Pure.
 
+use crate::problem::{Problem, problem};
 use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
 use crate::store::net::{
     UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode, split_checked,
@@ -30,7 +31,7 @@ pub(super) fn read(rest: &str) -> Result<UrlFields, UrlError> {
 
 /// Reads what is particular to PostgreSQL, and leaves the rest to the common parser. A later
 /// value replaces an earlier one.
-fn parse(rest: &str) -> Result<UrlFields, String> {
+fn parse(rest: &str) -> Result<UrlFields, Problem> {
     let parts = split_checked(rest)?;
     let UrlParts {
         login,
@@ -58,7 +59,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
                 "read-write" | "primary" | "master" | "any",
             ) => {}
             ("targetsessionattrs" | "targetservertype", _) => {
-                return Err(format!(
+                return Err(problem!(
                     "dblock must connect to the primary: set {name}=primary, or remove that \
                      parameter"
                 ));
@@ -68,7 +69,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             (name, _) if COMMON.split(' ').any(|common| common == name) => others.push(pair),
             _ => {
                 let unknown = unknown_parameter_message(query, number);
-                return Err(format!("{unknown}; see POSTGRESQL in 'man dblock'"));
+                return Err(problem!("{unknown}", "see POSTGRESQL in 'man dblock'"));
             }
         }
     }
@@ -83,13 +84,13 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     let stand_in = if hosts.starts_with(':') { "h" } else { "" };
     let path = parts.relative_path();
     let common = format!("//{login}@{stand_in}{hosts}/{path}?{}", others.join("&"));
-    let mut fields = URL.read(&common).map_err(|error| error.to_string())?;
+    let mut fields = URL.read(&common)?;
     fields.retain(|(field, _)| *field != Host);
     Ok([fields, own].concat())
 }
 
 /// Separates a single host from its port, because a parameter may replace either.
-fn host_and_port(hosts: &str) -> Result<Vec<(Field, String)>, String> {
+fn host_and_port(hosts: &str) -> Result<Vec<(Field, String)>, Problem> {
     let (host, port) = match hosts.rsplit_once(':') {
         Some((host, port)) if !host.contains(',') && parse_port(port).is_some() => (host, port),
         _ => (hosts, ""),

@@ -49,7 +49,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     if options.is_quorum && server.address.host_count() < 3 {
         let why = "a quorum needs at least three servers to survive a failure: list three or five \
             hosts";
-        return Err(fields.invalid_value(Field::Quorum, &why));
+        return Err(fields.invalid_value(Field::Quorum, why));
     }
 
     let mut capabilities = DRIVER.capabilities;
@@ -68,7 +68,7 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 fn parse_options(fields: &Fields, hosts: usize) -> Result<RedisOptions, UrlError> {
     let settle = match fields.get(Settle) {
         Some(text) => duration(text)
-            .map_err(|_| fields.invalid_value(Settle, &"must be a duration, such as 60s or 0s"))?,
+            .map_err(|_| fields.invalid_value(Settle, "must be a duration, such as 60s or 0s"))?,
         None => SETTLE,
     };
     let is_quorum = fields.is_on(Field::Quorum)?;
@@ -91,7 +91,7 @@ fn parse_number(fields: &Fields, field: Field) -> Result<Option<u32>, UrlError> 
         .non_empty(field)
         .map(str::parse)
         .transpose()
-        .map_err(|_| fields.invalid_value(field, &"must be a whole number, 0 or greater"))
+        .map_err(|_| fields.invalid_value(field, "must be a whole number, 0 or greater"))
 }
 
 fn open(server: Server, options: RedisOptions, limits: Limits) -> Box<dyn Backend> {

@@ -5,15 +5,15 @@ use std::io::{self, ErrorKind};
 
 use redis::ServerError;
 
+use crate::problem::{Advice, Problem, problem};
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
 use crate::store::net::{self, Server};
-use crate::store::phrases;
 use crate::system::guides::guide;
 
 /// The server's words (`|` between alternatives), the kind of error, and dblock's message.
-type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
+type KnownRefusal = (&'static str, fn(Problem) -> StoreError, &'static str);
 
 /// The words may be anywhere in the message, because Redis 6 wraps a script's error in more text.
 #[rustfmt::skip]
@@ -29,8 +29,9 @@ const MEANINGS: &[KnownRefusal] = &[
     ("DENIED", Denied, "is in protected mode: set a password on the server"),
     ("without any password", Denied, "has no password, but dblock is configured with one: remove \
         the password from dblock's settings"),
-    ("NOAUTH", Denied, phrases::ASKS_FOR_PASSWORD),
-    ("WRONGPASS", Denied, "rejected the user name or password: check 'dblock config show'"),
+    ("NOAUTH", |it| Denied(it.advise_inline(Advice::SetPassword)), "asks for a password"),
+    ("WRONGPASS", |it| Denied(it.then(Advice::ShowSettings)),
+        "rejected the user name or password: check "),
     ("NOPERM|ACL failure|user executing the script", Denied,
         concat!("does not allow this account to use a command or key that dblock needs: run the \
             ACL SETUSER command shown in ", guide!("stores"))),
@@ -38,8 +39,8 @@ const MEANINGS: &[KnownRefusal] = &[
         "belongs to a Redis Cluster, which dblock does not support: use a single server"),
     ("DB index", Denied, "has no database with the requested number: correct the database number \
         in the URL"),
-    ("WRONGTYPE", Schema, "holds another program's data under the key prefix 'dblock:'; use a \
-        different database number"),
+    ("WRONGTYPE", |it| Schema(it.advise("use a different database number")),
+        "holds another program's data under the key prefix 'dblock:'"),
     ("READONLY|MASTERDOWN|UNBLOCKED|replica instances", ReadOnly,
         "is a replica: put the primary in the URL"),
     ("OOM", Transient, "has reached its memory limit: raise its maxmemory setting"),
@@ -55,7 +56,7 @@ fn known_refusal(subject: &impl Display, error: &ServerError) -> Option<StoreErr
     let text = format!("{} {}", error.code(), error.details().unwrap_or_default());
     for (alternatives, kind, meaning) in MEANINGS {
         if alternatives.split('|').any(|words| text.contains(words)) {
-            return Some(kind(format!("{subject} {meaning}")));
+            return Some(kind(problem!("{subject} {meaning}")));
         }
     }
     None
@@ -64,7 +65,7 @@ fn known_refusal(subject: &impl Display, error: &ServerError) -> Option<StoreErr
 /// Returns the error for a message from the server.
 pub(super) fn refusal_error(server: &impl Display, error: &ServerError) -> StoreError {
     let text = error.details().unwrap_or(error.code());
-    let unknown = format!("{server} returned an unexpected error, {text:?}: see the server's log");
+    let unknown = problem!("{server} returned an unexpected error, {text:?}: see the server's log");
     known_refusal(server, error).unwrap_or(Unavailable(unknown))
 }
 
@@ -72,10 +73,7 @@ pub(super) fn refusal_error(server: &impl Display, error: &ServerError) -> Store
 pub(super) fn login_error(server: &impl Display, error: &ServerError) -> StoreError {
     let it = format!("cannot log in to {server}: it");
     known_refusal(&it, error).unwrap_or_else(|| {
-        Denied(format!(
-            "{it} refused the login; check \
-            'dblock config show'"
-        ))
+        Denied(problem!("{it} refused the login", "check ").then(Advice::ShowSettings))
     })
 }
 
@@ -90,10 +88,10 @@ pub(super) fn unanswered_login_error(server: &Server, error: &io::Error) -> Stor
         (lasting @ Denied(_), _) => lasting,
         (too_large, _) if net::Oversized::find(error).is_some() => too_large,
         (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
-            Unreachable(format!("{server} doesn't look like Redis: {advice}"))
+            Unreachable(problem!("{server} doesn't look like Redis: {advice}"))
         }
         // A Redis without TLS reads the handshake as a command, and waits for the end of the line.
-        (error, _) if server.tls.is_required() => Unreachable(format!("{error}; {advice}")),
+        (error, _) if server.tls.is_required() => Unreachable(Problem::from(error).advise(advice)),
         (error, _) => error,
     }
 }

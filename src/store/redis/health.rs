@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::problem::problem;
 use crate::store::finding::PERSISTENCE_CHECK;
 use crate::store::net::{Dial, Server};
 use crate::store::{Finding, StoreError, WRITABLE};
@@ -66,8 +67,9 @@ fn majority_with_primary(replicas: u32) -> u32 {
 
 /// Returns the error for [`Replicas::Undecided`].
 pub(super) fn undecided_replicas_error() -> StoreError {
-    StoreError::Denied(format!(
-        "a Redis URL with two hosts must set 'replicas'; {CHOOSE_REPLICAS}"
+    StoreError::Denied(problem!(
+        "a Redis URL with two hosts must set 'replicas'",
+        "{CHOOSE_REPLICAS}"
     ))
 }
 
@@ -82,9 +84,10 @@ impl RedisOptions {
 /// Returns the error for a server that [depends on](RedisOptions::depends_on_aof) an append-only
 /// file, and has none.
 pub(super) fn forgetful_server_error(server: &Server) -> StoreError {
-    StoreError::Denied(format!(
+    StoreError::Denied(problem!(
         "Redis at {server} would forget in a crash which jobs have run, so it cannot be used with \
-         --once, --order or --at-most-once; {MAKE_DURABLE}"
+         --once, --order or --at-most-once",
+        "{MAKE_DURABLE}"
     ))
 }
 
@@ -120,7 +123,7 @@ pub(super) fn check_can_keep_locks(
     info: &str,
 ) -> Result<(), StoreError> {
     if info_value(info, "sentinel_masters").is_some() {
-        return Err(StoreError::Denied(format!(
+        return Err(StoreError::Denied(problem!(
             "{peer} is a Sentinel: list the primary and its replicas in the URL instead"
         )));
     }
@@ -129,7 +132,7 @@ pub(super) fn check_can_keep_locks(
     }
 
     if is_replica(info) {
-        return Err(StoreError::Unreachable(format!(
+        return Err(StoreError::Unreachable(problem!(
             "{peer} is a replica, and no primary is responding: check that the URL lists all \
              servers"
         )));
@@ -137,7 +140,7 @@ pub(super) fn check_can_keep_locks(
     if let Some((policy, is_limited)) = eviction_policy(info)
         && is_limited
     {
-        return Err(StoreError::Denied(format!(
+        return Err(StoreError::Denied(problem!(
             "{peer} may delete locks when it runs out of memory (maxmemory-policy is {policy}): \
              {NO_EVICTION}"
         )));

@@ -9,6 +9,7 @@ use redis::{Cmd, FromRedisValue, Value, cmd};
 use super::health::{self, RedisOptions, Replicas};
 use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
+use crate::problem::problem;
 use crate::store::kv::{Cell, CellChange, CellName, ChangeOutcome, KvBackend, Mutation, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
 use crate::store::{Finding, Limits, Reliance, Result, StoreError, WAITER_FORGOTTEN};
@@ -114,7 +115,7 @@ impl RedisBackend {
                 return Err(match place {
                     0 => error,
                     // The first command has done its work.
-                    _ => StoreError::Unavailable(error.to_string()),
+                    _ => StoreError::Unavailable(error.into()),
                 });
             }
         }
@@ -133,7 +134,7 @@ impl RedisBackend {
     fn invalid_answer(&self) -> StoreError {
         let server = &self.dialer.server;
         let advice = "check that no other program writes keys that start with 'dblock:'";
-        StoreError::Unavailable(format!("{server} sent an invalid response: {advice}"))
+        StoreError::Unavailable(problem!("{server} sent an invalid response: {advice}"))
     }
 
     fn snapshot_from_hash(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
@@ -174,7 +175,7 @@ impl RedisBackend {
         self.open = None;
         self.dialer.move_to_next_host();
         let server = &self.dialer.server;
-        Err(StoreError::Unavailable(format!(
+        Err(StoreError::Unavailable(problem!(
             "too few replicas of {server} confirmed {what} ({count} of {needed} required): run \
              'dblock doctor' to check them"
         )))
@@ -285,7 +286,7 @@ impl KvBackend for RedisBackend {
                     "the state of {server} changed while the lock was being \
                     granted: try again"
                 );
-                return Err(StoreError::Unavailable(text));
+                return Err(StoreError::Unavailable(text.into()));
             }
         }
 
@@ -308,7 +309,7 @@ impl KvBackend for RedisBackend {
         if has_moved {
             let server = &self.dialer.server;
             let text = format!("{server} has failed over to a new primary");
-            return Err(StoreError::Unavailable(text));
+            return Err(StoreError::Unavailable(text.into()));
         }
         Ok(())
     }

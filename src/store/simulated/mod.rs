@@ -83,7 +83,7 @@ impl Connection {
     fn lock_if_reachable(&self) -> Result<MutexGuard<'_, Database>> {
         let database = self.database.lock().expect("no panic");
         if database.is_unreachable {
-            return Err(StoreError::Unreachable("cannot connect".to_owned()));
+            return Err(StoreError::Unreachable("cannot connect".into()));
         }
         self.refusal.clone().map_or(Ok(database), Err)
     }
@@ -97,14 +97,14 @@ impl Connection {
     fn write_tables<T>(&self, call: impl FnOnce(&mut Tables) -> Result<T>) -> Result<T> {
         let mut database = self.lock_if_reachable()?;
         if database.is_read_only {
-            return Err(StoreError::ReadOnly("the server is read-only".to_owned()));
+            return Err(StoreError::ReadOnly("the server is read-only".into()));
         }
         let answer = call(&mut database.tables);
         let writes_left = database.writes_until_lost_reply;
         database.writes_until_lost_reply = writes_left.and_then(|count| count.checked_sub(1));
         if writes_left == Some(0) {
             database.has_lost_reply = true;
-            return Err(StoreError::Unavailable("the connection broke".to_owned()));
+            return Err(StoreError::Unavailable("the connection broke".into()));
         }
         answer
     }

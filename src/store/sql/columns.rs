@@ -9,8 +9,8 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Key, Kind, Owner, Phase, Request, Revocation, Row,
     Skips, Token, Waiter,
 };
+use crate::problem::{Advice, problem};
 use crate::store::error::{Result, StoreError};
-use crate::store::phrases::RUN_INIT;
 
 /// The value of a column. A text protocol sends numbers as text, too.
 pub(crate) enum Datum<'a> {
@@ -28,8 +28,9 @@ pub(crate) trait Columns {
     /// Returns the error for a column that is missing or cannot be read.
     fn invalid_column_error(&self, name: &str) -> StoreError {
         StoreError::Schema(match self.datum(name) {
-            Some(_) => format!("a row has an invalid value in the column {name}"),
-            None => format!("the column {name} is missing from a query result: {RUN_INIT}"),
+            Some(_) => problem!("a row has an invalid value in the column {name}"),
+            None => problem!("the column {name} is missing from a query result")
+                .advise_inline(Advice::RunInit),
         })
     }
 }

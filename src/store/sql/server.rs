@@ -14,6 +14,7 @@ use crate::lock::{
     Acquired, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row, SHARED_SLOTS,
     SLOTS_MAX, State,
 };
+use crate::problem::problem;
 use crate::store::{Page, Result, Retention, StoreError};
 
 /// Access to the lock table.
@@ -182,7 +183,7 @@ pub(crate) fn judge_renewal(
         State::Revoked | State::Closing | State::Done | State::Blocked => false,
     });
     if contradicts {
-        return Err(StoreError::Unavailable(format!(
+        return Err(StoreError::Unavailable(problem!(
             "{server} returned inconsistent results: it may be a replica that is lagging behind"
         )));
     }
@@ -262,7 +263,7 @@ pub(crate) fn contest_if_rival_locked(
 /// has to treat the outcome as unknown.
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 pub(crate) fn error_after_grant(error: StoreError) -> StoreError {
-    StoreError::Unavailable(error.to_string())
+    StoreError::Unavailable(error.into())
 }
 
 /// Returns the age of the rows to delete, if this call is to delete any. One call in 16 deletes a

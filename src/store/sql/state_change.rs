@@ -10,6 +10,7 @@ use super::packet::{Handle, Packet, StatementResult};
 use super::server::{KeyRows, LockTable};
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Key, Now, Row, is_state_slot, write_order};
+use crate::problem::problem;
 use crate::store::{Result, StoreError};
 
 /// How often a change is retried because other hosts have changed the same row.
@@ -38,7 +39,7 @@ pub(super) fn change_state<L: LockTable, T>(
         }
     }
 
-    Err(StoreError::Transient(format!(
+    Err(StoreError::Transient(problem!(
         "cannot update the lock on \"{key}\", because other hosts keep changing it"
     )))
 }

@@ -2,7 +2,8 @@
 
 use super::dialect::join;
 use super::optional_columns::OptionalColumn;
-use crate::store::{Finding, Result, StoreError, phrases};
+use crate::problem::{Advice, Cause, Problem};
+use crate::store::{Finding, Result, StoreError};
 
 const CHECK: &str = "schema";
 
@@ -97,17 +98,24 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
 }
 
 /// Returns the finding for the text of a [`StoreError::Schema`].
-fn unfit_tables_finding(text: &str) -> Finding {
+fn unfit_tables_finding(problem: &Problem) -> Finding {
     let why = "dblock refuses to grant any locks, because they might not be exclusive";
-    if let Some((problem, remedy)) = phrases::split_off_statements(text) {
-        return Finding::failure(CHECK, problem, why, remedy);
+    if let Some(statements) = problem.statements() {
+        let remedy = format!(
+            "{}\n{};",
+            crate::problem::RUN_STATEMENTS,
+            statements.join(";\n")
+        );
+        return Finding::failure(CHECK, problem.what(), why, remedy);
     }
-    if !phrases::advises_init(text) {
+
+    let text = problem.to_string();
+    if !problem.advises(Advice::RunInit) {
         return Finding::failure(CHECK, text, why, ASK_TO_CORRECT);
     }
 
     let init = "run 'dblock init' with an account that can create and alter tables";
-    let remedy = if phrases::lacks_tables(text) {
+    let remedy = if problem.is_caused_by(Cause::MissingTables) {
         format!("{init}\n{IF_NOT_ALLOWED_TO_CREATE}")
     } else {
         init.to_owned()

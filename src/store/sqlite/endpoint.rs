@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::store::SqliteStore;
+use crate::problem::problem;
 use crate::store::endpoint::Driver;
 use crate::store::{
     Backend, Capabilities, Endpoint, Feature, Field, Fields, Limits, UrlError, UrlFields,
@@ -37,10 +38,10 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     // `sqlite://name` looks as if `name` were a host, and `//name` as a path is
     // `/name`: neither is what the user meant.
     if rest.starts_with("//") && !rest.starts_with("///") {
-        return Err(UrlError::new(
-            "the path must not start with exactly two slashes; use sqlite:PATH for a relative \
-             path, or sqlite:/PATH for an absolute path",
-        ));
+        return Err(UrlError::new(problem!(
+            "the path must not start with exactly two slashes",
+            "use sqlite:PATH for a relative path, or sqlite:/PATH for an absolute path"
+        )));
     }
     Ok(vec![(Field::Path, rest.to_owned())])
 }

@@ -8,19 +8,17 @@ use nix::unistd::{AccessFlags, eaccess};
 use rusqlite::{Error, ErrorCode, ffi};
 
 use super::file;
+use crate::problem::{Problem, problem};
 use crate::store::StoreError;
 use crate::system::errors::describe;
 
-pub(super) fn unavailable_error(path: &Path, why: &str) -> StoreError {
-    StoreError::Unavailable(format!(
-        "cannot use the lock file {}: {why}",
-        path.display()
-    ))
+pub(super) fn unavailable_error(path: &Path, why: Problem) -> StoreError {
+    StoreError::Unavailable(why.prefixed(format!("cannot use the lock file {}: ", path.display())))
 }
 
 /// Classifies a system error from opening the file.
 pub(super) fn open_error(path: &Path, error: &io::Error) -> StoreError {
-    let text = format!("cannot open {}: {}", path.display(), describe(error));
+    let text = describe(error).prefixed(format!("cannot open {}: ", path.display()));
     match error.kind() {
         io::ErrorKind::PermissionDenied => StoreError::Denied(text),
         io::ErrorKind::ReadOnlyFilesystem => StoreError::ReadOnly(text),
@@ -33,8 +31,9 @@ const REPLACE_FILE: &str = "when no job is running, move the file aside, togethe
     history, so you will need to declare your jobs again";
 
 pub(super) fn broken_file_error(path: &Path, what: &str) -> StoreError {
-    StoreError::Schema(format!(
-        "the lock file {} {what}; {REPLACE_FILE}",
+    StoreError::Schema(problem!(
+        "the lock file {} {what}",
+        "{REPLACE_FILE}",
         path.display()
     ))
 }
@@ -52,12 +51,11 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
     if let Some(missing) = missing_object(&text) {
         // Somebody's trigger may name a table or a function that `dblock init` does not know.
         let is_own = missing.contains("dblock_") || missing.starts_with("column ");
-        let advice = if is_own {
-            "; 'dblock init' creates missing tables"
-        } else {
-            ""
-        };
-        return StoreError::Schema(format!("the lock file {file} has no {missing}{advice}"));
+        let mut problem = problem!("the lock file {file} has no {missing}");
+        if is_own {
+            problem = problem.advise("'dblock init' creates missing tables");
+        }
+        return StoreError::Schema(problem);
     }
 
     match error.sqlite_error_code() {
@@ -68,40 +66,46 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
         ) => {
             let why = match file::paused_writer(path) {
                 Some(pid) => {
-                    format!(
-                        "process {pid} was paused while it was using the file; resume or kill it"
+                    problem!(
+                        "process {pid} was paused while it was using the file",
+                        "resume or kill it"
                     )
                 }
-                None => "another process is keeping it locked; run lslocks to see which process"
-                    .to_owned(),
+                None => problem!(
+                    "another process is keeping it locked",
+                    "run lslocks to see which process"
+                ),
             };
-            StoreError::Transient(format!("the lock file {file} is busy: {why}"))
+            StoreError::Transient(why.prefixed(format!("the lock file {file} is busy: ")))
         }
-        Some(ErrorCode::DiskFull) => StoreError::Transient(format!(
-            "the disk that holds the lock file {file} is full; free some space"
+        Some(ErrorCode::DiskFull) => StoreError::Transient(problem!(
+            "the disk that holds the lock file {file} is full",
+            "free some space"
         )),
-        Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(format!(
-            "the lock file {file} is read-only; give this user write access to {file}* and to the \
-             directory it is in"
+        Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(problem!(
+            "the lock file {file} is read-only",
+            "give this user write access to {file}* and to the directory it is in"
         )),
-        Some(ErrorCode::CannotOpen) if path.is_dir() => StoreError::Denied(format!(
-            "cannot open the lock file {file}: it is a directory; specify a file inside it"
+        Some(ErrorCode::CannotOpen) if path.is_dir() => StoreError::Denied(problem!(
+            "cannot open the lock file {file}: it is a directory",
+            "specify a file inside it"
         )),
         Some(ErrorCode::CannotOpen) if eaccess(path, AccessFlags::R_OK) == Err(Errno::EACCES) => {
-            StoreError::Denied(format!(
-                "cannot open the lock file {file}: this user is not allowed to read it; the file \
-                 is kept private because anyone who can read it can block all locks. To share it \
-                 with a trusted group, run chgrp on {file}*, set the mode to 640 (or 660 to let \
-                 the group run jobs), and give the group access to the directory"
+            StoreError::Denied(problem!(
+                "cannot open the lock file {file}: this user is not allowed to read it",
+                "the file is kept private because anyone who can read it can block all locks. To \
+                 share it with a trusted group, run chgrp on {file}*, set the mode to 640 (or 660 \
+                 to let the group run jobs), and give the group access to the directory"
             ))
         }
-        Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => StoreError::Denied(format!(
-            "cannot open the lock file {file}; check that the path is correct, and that this user \
-             can write to {file}* and to the directory it is in"
+        Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => StoreError::Denied(problem!(
+            "cannot open the lock file {file}",
+            "check that the path is correct, and that this user can write to {file}* and to the \
+             directory it is in"
         )),
-        Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
-            "{file} is not a dblock lock file; check the path. If the path is correct, the file \
-             is damaged: {REPLACE_FILE}"
+        Some(ErrorCode::NotADatabase) => StoreError::Schema(problem!(
+            "{file} is not a dblock lock file",
+            "check the path. If the path is correct, the file is damaged: {REPLACE_FILE}"
         )),
         Some(ErrorCode::DatabaseCorrupt) => broken_file_error(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
@@ -109,15 +113,20 @@ pub(super) fn classify(path: &Path, error: &Error) -> StoreError {
         }
         Some(ErrorCode::SystemIoFailure) => unavailable_error(
             path,
-            "a read or write failed; check the free space, the file size limit (ulimit -f) and \
-             the kernel's log (dmesg)",
+            problem!(
+                "a read or write failed",
+                "check the free space, the file size limit (ulimit -f) and the kernel's log \
+                 (dmesg)"
+            ),
         ),
-        Some(ErrorCode::OutOfMemory) => unavailable_error(path, "out of memory; check ulimit -v"),
+        Some(ErrorCode::OutOfMemory) => {
+            unavailable_error(path, problem!("out of memory", "check ulimit -v"))
+        }
         _ if text.contains("unsupported file format") => broken_file_error(path, "is damaged"),
         // Nothing but SQLite's own words can help with an unforeseen error.
         _ => unavailable_error(
             path,
-            &format!("SQLite reports \"{text}\"; run 'dblock doctor'"),
+            problem!("SQLite reports \"{text}\"", "run 'dblock doctor'"),
         ),
     }
 }

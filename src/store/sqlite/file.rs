@@ -21,6 +21,7 @@ use nix::sys::statvfs::fstatvfs;
 use nix::unistd::Pid;
 use rustix::fs::{AtFlags, StatxFlags, statx};
 
+use crate::problem::{Problem, problem};
 use crate::system::processes::Entry;
 
 /// Space for the write-ahead log, in bytes: more than it needs before its pages move
@@ -73,21 +74,27 @@ fn writer_of(line: &str, inode: &str) -> Option<Pid> {
 
 /// Returns why the locks of a file would not exclude all of its users, if so. `path`
 /// must not contain symbolic links.
-pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
+pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<Problem>> {
     let file = open_path(path)?;
     let folder = open_path(path.parent().unwrap_or(Path::new("/")))?;
     if let (Some(own), Some(around)) = (mount_id(&file), mount_id(&folder))
         && own != around
     {
-        let why = "is mounted as a single file, but the locks are kept in other files in the same \
-            directory; mount the directory instead";
-        return Ok(Some(why.to_owned()));
+        let why = problem!(
+            "is mounted as a single file, but the locks are kept in other files in the same \
+             directory",
+            "mount the directory instead"
+        );
+        return Ok(Some(why));
     }
 
     if file.metadata()?.nlink() > 1 {
-        let why = "has a second name (a hard link), and locks taken under one name do not apply \
-            under the other; remove one of the names";
-        return Ok(Some(why.to_owned()));
+        let why = problem!(
+            "has a second name (a hard link), and locks taken under one name do not apply under \
+             the other",
+            "remove one of the names"
+        );
+        return Ok(Some(why));
     }
 
     // The width and sign of this type depend on the architecture.
@@ -100,9 +107,10 @@ pub(super) fn unsafe_reason(path: &Path) -> io::Result<Option<String>> {
         kind => shared_file_system_name(kind),
     };
     Ok(shared.map(|name| {
-        format!(
+        problem!(
             "is on a file system that other hosts may share ({name}), but a lock file only works \
-             on a single host; choose a local directory"
+             on a single host",
+            "choose a local directory"
         )
     }))
 }
@@ -334,7 +342,7 @@ mod tests {
         assert_eq!(unsafe_reason(&path).expect("a file"), None);
         fs::hard_link(&path, folder.join("other.db")).expect("a link");
         let why = unsafe_reason(&path).expect("a file");
-        assert!(why.is_some_and(|why| why.contains("hard link")));
+        assert!(why.is_some_and(|why| why.to_string().contains("hard link")));
     }
 
     #[test]

@@ -14,6 +14,7 @@ use rusqlite::{
 use super::error::{classify, open_error};
 use super::file::{self, WriteAheadLog};
 use super::schema;
+use crate::problem::problem;
 use crate::store::{Initialized, StoreError};
 use crate::system::errors::describe;
 
@@ -67,9 +68,9 @@ impl OpenFile {
 /// whose locks do not exclude all of its users.
 pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initialized), StoreError> {
     let boot_id = fs::read_to_string(BOOT_ID).map_err(|_| {
-        StoreError::Denied(format!(
-            "cannot read {BOOT_ID}, which dblock needs to recognise leases from before a reboot; \
-             mount /proc (in a systemd service, set ProcSubset=all)"
+        StoreError::Denied(problem!(
+            "cannot read {BOOT_ID}, which dblock needs to recognise leases from before a reboot",
+            "mount /proc (in a systemd service, set ProcSubset=all)"
         ))
     })?;
 
@@ -84,7 +85,7 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
     let identity = identify(path, &real, &connection)?;
     let is_complete = schema::is_complete(&connection).map_err(in_file)?;
     if let Some(why) = schema::unfit_reason(&connection, is_complete).map_err(in_file)? {
-        return Err(StoreError::Schema(format!("{} {why}", path.display())));
+        return Err(StoreError::Schema(problem!("{} {why}", path.display())));
     }
 
     // SQLite falls back to reading, which is enough for a monitoring account.
@@ -140,11 +141,10 @@ fn create_directory(path: &Path) -> Result<(), StoreError> {
         .mode(0o700)
         .create(folder)
         .map_err(|error| {
-            StoreError::Denied(format!(
-                "cannot create the directory {} for the lock file: {}",
-                folder.display(),
-                describe(&error)
-            ))
+            StoreError::Denied(describe(&error).prefixed(format!(
+                "cannot create the directory {} for the lock file: ",
+                folder.display()
+            )))
         })
 }
 
@@ -169,7 +169,9 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
     };
     if let Some(why) = file::unsafe_reason(real).map_err(failed)? {
         let shown = path.display();
-        return Err(StoreError::Denied(format!("the lock file {shown} {why}")));
+        return Err(StoreError::Denied(
+            why.prefixed(format!("the lock file {shown} ")),
+        ));
     }
 
     let identity = file::device_and_inode(path).map_err(failed)?;
@@ -186,7 +188,7 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
 }
 
 fn just_replaced_error(path: &Path) -> StoreError {
-    StoreError::Transient(format!(
+    StoreError::Transient(problem!(
         "the lock file {} was just replaced",
         path.display()
     ))

@@ -72,7 +72,7 @@ impl<'a> Transaction<'a> {
         if transaction.must_sync {
             file.log
                 .sync()
-                .map_err(|error| unavailable_error(path, &describe(&error)))?;
+                .map_err(|error| unavailable_error(path, describe(&error)))?;
         }
         Ok(answer)
     }

@@ -13,6 +13,7 @@ use x509_parser::signature_algorithm::SignatureAlgorithm;
 use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo, X509Name, X509Version};
 
 use super::name::{self, describe};
+use crate::problem::{Problem, problem};
 
 /// A certificate. Reading one verifies nothing.
 pub(crate) struct Certificate<'a> {
@@ -77,12 +78,12 @@ impl<'a> Certificate<'a> {
     }
 
     /// Explains a signature that [`Self::check_signature`] does not support.
-    pub(super) fn unsupported_signature(&self, issuer: &Self) -> String {
+    pub(super) fn unsupported_signature(&self, issuer: &Self) -> Problem {
         let key = issuer.fields.public_key();
         let algorithm = unsupported_algorithm(&self.fields.signature_algorithm, key);
-        format!(
-            "is signed with {algorithm}, which dblock cannot verify; have it signed with SHA-256 \
-             or SHA-384 using an RSA, P-256 or P-384 key"
+        problem!(
+            "is signed with {algorithm}, which dblock cannot verify",
+            "have it signed with SHA-256 or SHA-384 using an RSA, P-256 or P-384 key"
         )
     }
 

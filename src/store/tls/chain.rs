@@ -16,6 +16,7 @@ use x509_parser::error::X509Error;
 use super::certificate::{Certificate, Role};
 use super::error::rejection;
 use super::revocation;
+use crate::problem::Problem;
 
 /// How many signatures one search may verify. A server chooses the certificates that it sends.
 const SIGNATURES_MAX: u32 = 100;
@@ -80,7 +81,7 @@ impl<'a> ChainSearch<'a> {
             let verdict = match last.check_signature(issuer) {
                 Ok(()) => self.extend([&chain[..], &[issuer]].concat()),
                 Err(X509Error::SignatureUnsupportedAlgorithm) if !is_trusted => Some(Err(
-                    defect_error(&chain, &last.unsupported_signature(issuer)),
+                    defect_error(&chain, last.unsupported_signature(issuer)),
                 )),
                 Err(_) => None,
             };
@@ -207,10 +208,11 @@ fn names_are_spelled_alike(chain: &[&Certificate<'_>]) -> bool {
 }
 
 /// Returns the error for a defect of the last certificate of a chain.
-fn defect_error(chain: &[&Certificate<'_>], defect: &str) -> Error {
+fn defect_error(chain: &[&Certificate<'_>], defect: impl Into<Problem>) -> Error {
     let server = chain[0].name();
-    rejection(match chain {
-        [_, .., last] => format!("{server} depends on {}, which {defect}", last.name()),
-        _ => format!("{server} {defect}"),
-    })
+    let subject = match chain {
+        [_, .., last] => format!("{server} depends on {}, which ", last.name()),
+        _ => format!("{server} "),
+    };
+    rejection(defect.into().prefixed(subject))
 }

@@ -10,12 +10,17 @@ use rustls::sign::CertifiedKey;
 use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
 
 use super::certificate::Certificate;
+use crate::problem::{Problem, problem};
 use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
 use crate::system::files::{self, expand_home, undo_windows_encoding};
 
-const INVALID: &str =
-    "a certificate in the file is damaged or truncated; copy the whole file again";
+fn damaged_certificate() -> Problem {
+    problem!(
+        "a certificate in the file is damaged or truncated",
+        "copy the whole file again"
+    )
+}
 
 /// A file with certificates or a key, and what it contains.
 #[derive(Clone, PartialEq, Eq)]
@@ -29,13 +34,13 @@ impl KeyFile {
     pub(crate) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
         fields
             .non_empty(field)
-            .map(|path| Self::from_path(path).map_err(|why| fields.invalid_value(field, &why)))
+            .map(|path| Self::from_path(path).map_err(|why| fields.invalid_value(field, why)))
             .transpose()
     }
 
-    fn from_path(path: &str) -> Result<Self, String> {
+    fn from_path(path: &str) -> Result<Self, Problem> {
         Self::read(expand_home(path.as_ref()))
-            .map_err(|error| format!("cannot read {path}: {}", describe(&error)))
+            .map_err(|error| describe(&error).prefixed(format!("cannot read {path}: ")))
     }
 
     fn read(path: PathBuf) -> io::Result<Self> {
@@ -100,7 +105,7 @@ impl TlsFiles {
         if files.lists.is_some() && files.authorities.is_empty() {
             let why = "to use a revocation list, set ssl-ca to the certificate of the authority \
                 that issued the list";
-            return Err(fields.invalid_value(Field::SslMode, &why));
+            return Err(fields.invalid_value(Field::SslMode, why));
         }
         Ok(files)
     }
@@ -127,24 +132,30 @@ impl TlsFiles {
     pub(super) fn identity(
         &self,
         provider: &CryptoProvider,
-    ) -> Result<Option<CertifiedKey>, (Field, &'static str)> {
+    ) -> Result<Option<CertifiedKey>, (Field, Problem)> {
         let Some((chain_file, key_file)) = &self.identity else {
             return Ok(None);
         };
 
         let chain = parse_certificates(&chain_file.text).map_err(|why| (Field::SslCert, why))?;
-        let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID))?;
+        let own =
+            Certificate::new(&chain[0]).ok_or_else(|| (Field::SslCert, damaged_certificate()))?;
 
         let key_der = parse_private_key(&key_file.text).map_err(|why| (Field::SslKey, why))?;
         let Ok(key) = provider.key_provider.load_private_key(key_der) else {
-            let why = "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519";
+            let why = problem!(
+                "unsupported key",
+                "use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519"
+            );
             return Err((Field::SslKey, why));
         };
 
         let public = own.fields.public_key().raw;
         if key.public_key().is_some_and(|key| *key != *public) {
-            let why = "this key does not match the certificate in ssl-cert; specify that certificate's \
-                 private key";
+            let why = problem!(
+                "this key does not match the certificate in ssl-cert",
+                "specify that certificate's private key"
+            );
             return Err((Field::SslKey, why));
         }
         Ok(Some(CertifiedKey::new(chain, key)))
@@ -156,8 +167,9 @@ fn load_authorities(
     file: Option<KeyFile>,
 ) -> Result<Vec<CertificateDer<'static>>, UrlError> {
     let mut all = match file {
-        Some(file) => parse_certificates(&file.text)
-            .map_err(|why| fields.invalid_value(Field::SslCa, &why))?,
+        Some(file) => {
+            parse_certificates(&file.text).map_err(|why| fields.invalid_value(Field::SslCa, why))?
+        }
         None => Vec::new(),
     };
 
@@ -166,11 +178,11 @@ fn load_authorities(
             all.extend(parse_certificates(&file.text).unwrap_or_default());
         }
         if all.is_empty() {
-            let why = format!(
-                "{directory} has no certificates with hashed file names; run 'openssl \
-                    rehash' on the directory"
+            let why = problem!(
+                "{directory} has no certificates with hashed file names",
+                "run 'openssl rehash' on the directory"
             );
-            return Err(fields.invalid_value(Extra::SslCapath, &why));
+            return Err(fields.invalid_value(Extra::SslCapath, why));
         }
     }
     Ok(all)
@@ -181,9 +193,9 @@ fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
     let mut all = None;
     if let Some(path) = fields.non_empty(Extra::SslCrl) {
         let file =
-            KeyFile::from_path(path).map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
+            KeyFile::from_path(path).map_err(|why| fields.invalid_value(Extra::SslCrl, why))?;
         let lists = parse_revocation_lists(&file)
-            .map_err(|why| fields.invalid_value(Extra::SslCrl, &why))?;
+            .map_err(|why| fields.invalid_value(Extra::SslCrl, why))?;
         all = Some(lists);
     }
     if let Some(directory) = fields.non_empty(Extra::SslCrlpath) {
@@ -195,13 +207,16 @@ fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
     Ok(all)
 }
 
-fn parse_revocation_lists(file: &KeyFile) -> Result<Vec<Vec<u8>>, &'static str> {
+fn parse_revocation_lists(file: &KeyFile) -> Result<Vec<Vec<u8>>, Problem> {
     let all = parse_pem_or_der::<CertificateRevocationListDer<'_>>(&file.text)?;
     let are_intact = all
         .iter()
         .all(|der| CertificateRevocationList::from_der(der).is_ok());
     if !are_intact {
-        return Err("a revocation list in the file is damaged; copy the whole file again");
+        return Err(problem!(
+            "a revocation list in the file is damaged",
+            "copy the whole file again"
+        ));
     }
     Ok(all.iter().map(|der| der.to_vec()).collect())
 }
@@ -238,14 +253,18 @@ fn has_hashed_name(path: &Path, kind: &str) -> bool {
     is_hash && has_number
 }
 
-fn parse_certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
+fn parse_certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, Problem> {
     let all: Vec<CertificateDer<'_>> = parse_pem_or_der(file)?;
     let are_intact = all.iter().all(|der| Certificate::new(der).is_some());
-    if are_intact { Ok(all) } else { Err(INVALID) }
+    if are_intact {
+        Ok(all)
+    } else {
+        Err(damaged_certificate())
+    }
 }
 
 /// Reads objects in PEM format, or a single one in DER.
-fn parse_pem_or_der<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, &'static str> {
+fn parse_pem_or_der<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, Problem> {
     let from_pem = T::pem_slice_iter(file)
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| describe_pem_error(&error))?;
@@ -261,22 +280,27 @@ fn parse_pem_or_der<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>,
 }
 
 /// Reads a key in PEM or DER format.
-fn parse_private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
+fn parse_private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, Problem> {
     PrivateKeyDer::from_pem_slice(file).or_else(|error| {
         PrivateKeyDer::try_from(file.to_vec()).map_err(|_| describe_pem_error(&error))
     })
 }
 
-fn describe_pem_error(error: &pem::Error) -> &'static str {
+fn describe_pem_error(error: &pem::Error) -> Problem {
     match error {
-        pem::Error::NoItemsFound => {
-            "the file does not contain the expected certificate, key or \
+        pem::Error::NoItemsFound => "the file does not contain the expected certificate, key or \
             revocation list in unencrypted PEM or DER format"
-        }
+            .into(),
         pem::Error::MissingSectionEnd { .. } => {
-            "the PEM file lacks an END line; copy the whole file again"
+            problem!(
+                "the PEM file lacks an END line",
+                "copy the whole file again"
+            )
         }
-        _ => "the PEM file is damaged or encrypted; use an intact, unencrypted copy",
+        _ => problem!(
+            "the PEM file is damaged or encrypted",
+            "use an intact, unencrypted copy"
+        ),
     }
 }
 

@@ -14,6 +14,7 @@ use rustls::{ClientConfig, ClientConnection, SupportedProtocolVersion};
 use super::files::TlsFiles;
 use super::mode::TlsMode;
 use super::trust::Verifier;
+use crate::problem::{Problem, problem};
 use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
 use crate::system::files::{expand_home, read_string};
@@ -52,16 +53,17 @@ impl Tls {
         let fingerprints = fingerprints(fields)?;
 
         let mode = match fields.get(Field::SslMode) {
-            Some(name) => TlsMode::from_name(name)
-                .map_err(|why| fields.invalid_value(Field::SslMode, &why))?,
+            Some(name) => {
+                TlsMode::from_name(name).map_err(|why| fields.invalid_value(Field::SslMode, why))?
+            }
             None if has_file => TlsMode::VerifyIdentity,
             // As in MySQL's clients.
             None if has_authority => TlsMode::VerifyCa,
             None => TlsMode::Preferred,
         };
         if mode == TlsMode::VerifyCa && !has_authority {
-            let why = "verify-ca needs a CA certificate; set ssl-ca";
-            return Err(fields.invalid_value(Field::SslMode, &why));
+            let why = problem!("verify-ca needs a CA certificate", "set ssl-ca");
+            return Err(fields.invalid_value(Field::SslMode, why));
         }
         let (mode, allows_trial) = match mode {
             TlsMode::Preferred if !fingerprints.is_empty() => (TlsMode::Required, false),
@@ -193,7 +195,7 @@ impl Tls {
             TlsMode::Disabled => None,
             _ => files
                 .identity(&provider)
-                .map_err(|(field, why)| self.fields.invalid_value(field, &why))?,
+                .map_err(|(field, why)| self.fields.invalid_value(field, why))?,
         };
 
         let verifier = Verifier {
@@ -239,11 +241,13 @@ fn fingerprints(fields: &Fields) -> Result<Vec<String>, UrlError> {
         .unwrap_or_default()
         .to_owned();
     if let Some(path) = fields.non_empty(Extra::SslFplist) {
-        let wrong = |why: &str| fields.invalid_value(Extra::SslFplist, &format!("{path}: {why}"));
+        let wrong = |why: Problem| {
+            fields.invalid_value(Extra::SslFplist, why.prefixed(format!("{path}: ")))
+        };
         let list =
-            read_string(&expand_home(path.as_ref())).map_err(|error| wrong(&describe(&error)))?;
+            read_string(&expand_home(path.as_ref())).map_err(|error| wrong(describe(&error)))?;
         if list.trim().is_empty() {
-            return Err(wrong("it is empty"));
+            return Err(wrong("it is empty".into()));
         }
         text = format!("{text}\n{list}");
     }

@@ -20,6 +20,7 @@ use super::chain::ChainSearch;
 use super::error::rejection;
 use super::files::TlsFiles;
 use super::mode::TlsMode;
+use crate::problem::problem;
 use crate::store::quotation::quote;
 
 /// Verifies as much of a certificate as the mode asks for.
@@ -76,7 +77,7 @@ impl Verifier {
         }
 
         let name = server.name();
-        Err(rejection(format!(
+        Err(rejection(problem!(
             "{name} does not match the fingerprint in ssl-fp"
         )))
     }
@@ -133,7 +134,7 @@ impl Verifier {
         verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, now, algorithms)?;
 
         match server.defect(Role::Server) {
-            Some(defect) => Err(rejection(format!("{} {defect}", server.name()))),
+            Some(defect) => Err(rejection(problem!("{} {defect}", server.name()))),
             None => Ok(()),
         }
     }
@@ -175,9 +176,9 @@ impl Verifier {
             // psql may accept this name, so do not advise turning off the host name check.
             let kind = if is_address { "IP" } else { "DNS" };
             let host = host.to_str();
-            return Err(rejection(format!(
-                "contains the name '{}', but only in a form that dblock does not accept; add \
-                 {kind}:{host} to the certificate's subjectAltName",
+            return Err(rejection(problem!(
+                "contains the name '{}', but only in a form that dblock does not accept",
+                "add {kind}:{host} to the certificate's subjectAltName",
                 quote(name)
             )));
         }
@@ -254,7 +255,7 @@ impl ServerCertVerifier for Verifier {
         }
 
         if let Some(defect) = server.date_defect(now) {
-            return Err(rejection(defect.to_owned()));
+            return Err(rejection(defect.into()));
         }
         if self.mode == TlsMode::VerifyPassword && server.is_self_issued() {
             return verified;

@@ -66,7 +66,7 @@ fn root_path(fields: &Fields) -> Result<String, UrlError> {
     if path.contains('@') || has_invalid_name {
         // The path is not quoted, because it may be part of a password.
         let why = "the path after the host is not a valid ZooKeeper node path";
-        return Err(fields.invalid_value(Field::Database, &why));
+        return Err(fields.invalid_value(Field::Database, why));
     }
     Ok(format!("/{path}"))
 }

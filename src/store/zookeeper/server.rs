@@ -10,6 +10,7 @@ use super::nodes::{self, BASE};
 use super::wire::{CreateMode, NodeStat, Op, OpResult};
 use super::{error, examine};
 use crate::lock::{Key, Owner};
+use crate::problem::problem;
 use crate::store::kv::{
     Cell, CellChange, CellName, ChangeOutcome, Freshness, KvBackend, Mutation, Snapshot,
 };
@@ -89,7 +90,7 @@ impl ZooKeeperBackend {
     fn require_valid<T>(&self, part: Option<T>) -> Result<T> {
         part.ok_or_else(|| {
             let server = &self.dialer.server;
-            StoreError::Unavailable(format!("{server} sent an invalid response: see its log"))
+            StoreError::Unavailable(problem!("{server} sent an invalid response: see its log"))
         })
     }
 
@@ -389,7 +390,7 @@ impl KvBackend for ZooKeeperBackend {
                 if clock::now() >= cells.dialer.deadline() {
                     let server = &cells.dialer.server;
                     let text = format!("other clients keep changing dblock's nodes on {server}");
-                    return Err(StoreError::Transient(text));
+                    return Err(StoreError::Transient(text.into()));
                 }
                 latest = cells.read(snapshot)?;
             }

@@ -64,10 +64,7 @@ fn errors_are_retried_until_the_connect_timeout() {
 
 #[test]
 fn a_permanent_error_is_final() {
-    for error in [
-        StoreError::Denied(String::new()),
-        StoreError::Schema(String::new()),
-    ] {
+    for error in [StoreError::Denied("".into()), StoreError::Schema("".into())] {
         let (mut machine, _) = begin(WaitLimit::Forever);
         let step = machine.on_reply(at(0), Reply::Acquired(Err(error)), at(1));
         assert!(matches!(step, Step::End(Refusal::Failed(_))));

@@ -252,8 +252,8 @@ impl<'a> Player<'a> {
         );
         let lockout = self.scenario.lockout(host, self.now);
         connection.refusal = lockout.map(|(how, _)| match how {
-            Lockout::WrongPassword => StoreError::Denied("access denied".to_owned()),
-            Lockout::CutOff => StoreError::Unreachable("cannot connect".to_owned()),
+            Lockout::WrongPassword => StoreError::Denied("access denied".into()),
+            Lockout::CutOff => StoreError::Unreachable("cannot connect".into()),
         });
         route_to(Some(connection));
     }

@@ -16,6 +16,7 @@ use super::protocol::Connection;
 use super::session::{
     self, HAS_GALERA, NodeState, PRESET_CLOCK, SESSION_STATEMENT_COUNT, UnsupportedSettings, Wsrep,
 };
+use crate::problem::problem;
 use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dialer};
 use crate::store::sql::{Exchange, Handle, Packet, Result, SqlClient, StatementResult};
@@ -282,7 +283,7 @@ impl ReconnectingClient {
                 self.disconnect();
                 let text =
                     format!("{self} returned results for {answered} of {expected} statements");
-                Some(Unavailable(text))
+                Some(Unavailable(text.into()))
             }
             Err(error) => Some(self.recover(error, answered >= SESSION_STATEMENT_COUNT)),
         };
@@ -310,8 +311,8 @@ impl ReconnectingClient {
             .server
             .with_only_host(self.dialer.host_index());
         Unavailable(match error {
-            Some(error) => self.recover(&error, true).to_string(),
-            None => format!("{host} became read-only while handling the request"),
+            Some(error) => self.recover(&error, true).into(),
+            None => problem!("{host} became read-only while handling the request"),
         })
     }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{ReadOnlyCheck, ReadOnlyServer, ReconnectingClient};
+use crate::problem::problem;
 use crate::store::StoreError;
 use crate::store::mysql::primary::{PrimarySearch, only_reads};
 use crate::store::sql::{Exchange, SqlClient as _};
@@ -113,7 +114,7 @@ impl ReconnectingClient {
     }
 
     fn read_only_failure(&self) -> Exchange {
-        let text = format!("{self} is read-only; list the primary in the URL");
+        let text = problem!("{self} is read-only", "list the primary in the URL");
         Exchange::failed(StoreError::ReadOnly(text))
     }
 }

@@ -3,7 +3,8 @@
 mod replication;
 
 use super::facts::{GlobalValues, READ_ONLY, ServerFacts, UnusableTable, is_galera};
-use crate::store::{CLUSTER, Finding, WRITABLE, phrases, sql};
+use crate::problem::Cause;
+use crate::store::{CLUSTER, Finding, WRITABLE, sql};
 
 /// Identifies the server, or the cluster whose members share their data.
 pub(super) fn cluster_id(values: &GlobalValues) -> String {
@@ -329,7 +330,7 @@ fn check_rights(facts: &ServerFacts) -> Finding {
 }
 
 fn remedy_for(tables: &[UnusableTable]) -> String {
-    let is_missing = |table: &UnusableTable| phrases::lacks_tables(&table.why);
+    let is_missing = |table: &UnusableTable| table.why.is_caused_by(Cause::MissingTables);
     let is_any_missing = tables.iter().any(is_missing);
     let is_any_changed = tables
         .iter()

@@ -3,8 +3,8 @@
 use super::definition::{
     Column, HISTORY, LOCKS, NO_COLUMN, TABLES, TableSchema, read_table_schema,
 };
+use crate::problem::{Advice, Problem, problem};
 use crate::store::mysql::client::ReconnectingClient;
-use crate::store::phrases::{self, RUN_INIT};
 use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlClient, StatementResult};
 use crate::store::{Result, StoreError};
 
@@ -40,7 +40,7 @@ impl MissingColumns {
         }
         let names = self.0.join(", ");
         Some(format!(
-            "the tables are from an earlier version and lack {names}: {RUN_INIT}"
+            "the tables are from an earlier version and lack {names}: run 'dblock init'"
         ))
     }
 }
@@ -66,33 +66,28 @@ pub(in crate::store::mysql) fn push_schema_queries(packet: &mut Packet) -> Schem
 pub(in crate::store::mysql) enum SchemaFault {
     NewerVersion(u32),
     /// A column has another collation. The text names it.
-    Collation(String),
+    Collation(Problem),
     /// Any other difference from `schema.sql`.
-    Other(String),
+    Other(Problem),
 }
 
 impl SchemaFault {
     /// Returns the error with its remedy. For a wrong collation, it reads the definitions of all tables.
     pub(in crate::store::mysql) fn explain(self, client: &mut ReconnectingClient) -> StoreError {
-        let with_comparison = |text| {
-            format!(
-                "{text}; compare the tables with the output of \
-            'dblock init --print-sql'"
-            )
-        };
+        let compare = "compare the tables with the output of 'dblock init --print-sql'";
         StoreError::Schema(match self {
-            Self::NewerVersion(newer) => format!(
+            Self::NewerVersion(newer) => problem!(
                 "the tables have schema version {newer}, but this dblock only supports versions \
                  up to {VERSION}: install a newer dblock"
             ),
             Self::Collation(text) => match collation_statements(client) {
                 Ok(statements) if !statements.is_empty() => {
-                    phrases::with_statements(&text, &statements)
+                    text.advise(Advice::RunStatements(statements))
                 }
                 // The connection is lost, or somebody has just mended the tables.
-                Ok(_) | Err(_) => with_comparison(text),
+                Ok(_) | Err(_) => text.advise(compare),
             },
-            Self::Other(text) => with_comparison(text),
+            Self::Other(text) => text.advise(compare),
         })
     }
 }
@@ -138,7 +133,7 @@ pub(in crate::store::mysql) fn judge_schema(
     // The server's error would advise `dblock init`, which cannot add these columns.
     if exchange.error_code_at(version) == Some(NO_COLUMN) {
         let text = "the table dblock_meta must have the columns 'name' and 'value'";
-        return Some(Err(SchemaFault::Other(text.to_owned())));
+        return Some(Err(SchemaFault::Other(text.into())));
     }
 
     let version = exchange.get(version)?;
@@ -153,7 +148,7 @@ fn check_lock_table(
     check_version(version)?;
 
     let Some(table) = TableSchema::from_show_create(shown) else {
-        return Err(SchemaFault::Other("dblock_lock is not a table".to_owned()));
+        return Err(SchemaFault::Other("dblock_lock is not a table".into()));
     };
     let want = &TABLES[0];
     check_table(want, &table)?;
@@ -203,10 +198,13 @@ pub(in crate::store::mysql) fn check_tokens_not_exhausted(
         return Ok(());
     }
 
-    Err(StoreError::Schema(format!(
-        "the table dblock_lock has run out of tokens, because somebody inserted a row with the \
-         largest possible token: delete that row if it still exists, and {RUN_INIT}"
-    )))
+    Err(StoreError::Schema(
+        problem!(
+            "the table dblock_lock has run out of tokens, because somebody inserted a row \
+            with the largest possible token: delete that row if it still exists, and "
+        )
+        .then(Advice::RunInit),
+    ))
 }
 
 /// The counter value at which the table counts as out of tokens, because so few are left.
@@ -218,8 +216,10 @@ fn check_version(found: &StatementResult) -> Result<(), SchemaFault> {
         Some(VERSION) => Ok(()),
         Some(newer) if newer > VERSION => Err(SchemaFault::NewerVersion(newer)),
         // `dblock init` inserts a missing version, but overwrites none.
-        _ if found.rows.is_empty() => Err(SchemaFault::Other(format!("{unsupported}: {RUN_INIT}"))),
-        _ => Err(SchemaFault::Other(unsupported.to_owned())),
+        _ if found.rows.is_empty() => Err(SchemaFault::Other(
+            Problem::from(unsupported).advise_inline(Advice::RunInit),
+        )),
+        _ => Err(SchemaFault::Other(unsupported.into())),
     }
 }
 
@@ -227,7 +227,7 @@ fn check_version(found: &StatementResult) -> Result<(), SchemaFault> {
 pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), SchemaFault> {
     let engine = table.option("ENGINE=").unwrap_or_default();
     if !engine.eq_ignore_ascii_case("InnoDB") {
-        return Err(SchemaFault::Other(format!(
+        return Err(SchemaFault::Other(problem!(
             "the table dblock_lock uses the engine '{engine}', but locks need InnoDB"
         )));
     }
@@ -239,7 +239,7 @@ pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(),
             None if column.can_be_left_out() => {}
             None => {
                 let text = format!("the table dblock_lock has no column {name}");
-                return Err(SchemaFault::Other(text));
+                return Err(SchemaFault::Other(text.into()));
             }
         }
     }
@@ -248,22 +248,26 @@ pub(super) fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(),
         .columns_missing_from(want)
         .find(|column| !column.can_be_left_out())
     {
-        return Err(SchemaFault::Other(format!(
+        return Err(SchemaFault::Other(problem!(
             "the column dblock_lock.{} needs a default value, because it is not part of dblock's \
              schema and dblock never sets it",
             extra.name
         )));
     }
-    check_key(&table.keys).map_err(SchemaFault::Other)?;
+    check_key(&table.keys).map_err(|why| SchemaFault::Other(why.into()))?;
 
     // Last, because `dblock init` would add a dropped `slot`, but not put it into the primary key.
     match want
         .columns_missing_from(table)
         .find(|column| !column.is_nullable())
     {
-        Some(Column { name, .. }) => Err(SchemaFault::Other(format!(
-            "the table dblock_lock is from an earlier version and lacks the column {name}: {RUN_INIT}"
-        ))),
+        Some(Column { name, .. }) => Err(SchemaFault::Other(
+            problem!(
+                "the table dblock_lock is from an earlier version and lacks the column \
+                {name}"
+            )
+            .advise_inline(Advice::RunInit),
+        )),
         None => Ok(()),
     }
 }
@@ -272,7 +276,7 @@ fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<()
     let name = &want.name;
     let shown = &found.definition;
     let describe = |must: &str| {
-        format!(
+        problem!(
             "the column dblock_lock.{name} is defined as '{shown}', but must \
             {must}"
         )

@@ -2,6 +2,7 @@
 
 use super::{CheckedTables, HistoryMode, MysqlStore};
 use crate::lock::{Grant, Holder, Key, Request, State};
+use crate::problem::Problem;
 use crate::store::contract::Locks;
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::mysql::group::{GroupMembership, GroupNeed};
@@ -237,11 +238,9 @@ impl MysqlStore {
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
             Ok(_) if self.client.unsupported.group == GroupMembership::Member => {
                 self.latest_holders(&request.key).map_err(|error| {
-                    let text = format!(
-                        "{error}; this Group Replication member may be behind the \
-                        rest of the group"
-                    );
-                    StoreError::Unavailable(text)
+                    let doubt = "this Group Replication member may be behind the rest of the \
+                        group";
+                    StoreError::Unavailable(Problem::from(error).advise(doubt))
                 })
             }
             found => found,

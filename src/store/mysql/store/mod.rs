@@ -18,8 +18,8 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
     Revocation, SCHEDULE_SLOT, Ttl, Waiter,
 };
+use crate::problem::{Advice, Problem};
 use crate::store::contract::{Admin, Link, Locks, Waiters};
-use crate::store::phrases::RUN_INIT;
 use crate::store::queue::{self, LookPlan, Queue, QueueStep, QueueStore, QueueView};
 use crate::store::sql::{
     self, KEYS_PER_CALL, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
@@ -451,10 +451,9 @@ impl SqlStore for MysqlStore {
         let exchange = self.client.exchange(&packet);
 
         if exchange.error_code_at(update) == Some(NO_COLUMN) {
-            let why = format!(
-                "the column dblock_history.output is missing: {RUN_INIT} as an \
-                    administrator"
-            );
+            let why = Problem::from("the column dblock_history.output is missing")
+                .advise_inline(Advice::RunInit)
+                .then(" as an administrator");
             return Err(StoreError::Schema(why));
         }
         exchange.answer(update).map(drop)

@@ -70,7 +70,7 @@ fn shake_hands(client: io::Result<ClientConnection>, server: &TlsServer) -> Resu
         deliver(&mut client, &mut server).ok();
         if let Err(error) = deliver(&mut server, &mut client) {
             match explain(&io::Error::other(error)) {
-                Some(TlsFault::Permanent(why)) => return Err(why),
+                Some(TlsFault::Permanent(why)) => return Err(why.to_string()),
                 other => panic!("not a permanent refusal: {other:?}"),
             }
         }

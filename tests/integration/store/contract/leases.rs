@@ -61,7 +61,7 @@ pub(super) fn timing_one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixt
 /// Releases, and retries if the store is busy.
 fn release_with_retries(store: &mut dyn Backend, grant: &Grant) {
     let answer = wait::until("a release", || match store.release(grant, DONE, None) {
-        Err(StoreError::Transient(text)) => Err(text),
+        Err(StoreError::Transient(text)) => Err(text.to_string()),
         answer => Ok(answer.expect("an answer")),
     });
     assert_eq!(answer, Released::Released);
@@ -838,7 +838,7 @@ pub(super) fn calls_before_init_work_or_give_advice(fixture: &dyn StoreFixture) 
         match call(fixture.open().as_mut()) {
             Ok(()) => {}
             Err(StoreError::Schema(text)) => {
-                assert!(text.contains("dblock init"), "{name}: {text}");
+                assert!(text.to_string().contains("dblock init"), "{name}: {text}");
             }
             Err(other) => panic!("{name}: {other:?}"),
         }

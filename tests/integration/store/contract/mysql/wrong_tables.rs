@@ -27,9 +27,12 @@ fn assert_refused(fixture: &OnServer<'_>, says: &[&str]) {
         match store.acquire(&request(name, long())) {
             Err(StoreError::Schema(text)) => {
                 for part in says {
-                    assert!(text.contains(part), "{name}: no {part:?} in: {text}");
+                    assert!(
+                        text.to_string().contains(part),
+                        "{name}: no {part:?} in: {text}"
+                    );
                 }
-                assert!(!text.contains(PASSWORD), "{text}");
+                assert!(!text.to_string().contains(PASSWORD), "{text}");
             }
             other => panic!("{name} was not refused: {other:?}"),
         }
@@ -47,7 +50,10 @@ fn refused_when_empty(changes: &[&str], says: &[&str]) {
     let error = open_admin(&fixture.database).init();
     match error {
         Err(StoreError::Schema(text)) => {
-            assert!(says.iter().all(|part| text.contains(part)), "init: {text}");
+            assert!(
+                says.iter().all(|part| text.to_string().contains(part)),
+                "init: {text}"
+            );
         }
         other => panic!("init has not refused: {other:?}"),
     }
@@ -233,7 +239,9 @@ fn that_are_missing() {
     let fixture = OnServer::ready(Server::alone());
     fixture.database.query("DROP TABLE dblock_lock");
     match fixture.open().acquire(&request("k", long())) {
-        Err(StoreError::Schema(text)) => assert!(text.contains("dblock init"), "{text}"),
+        Err(StoreError::Schema(text)) => {
+            assert!(text.to_string().contains("dblock init"), "{text}")
+        }
         other => panic!("not refused: {other:?}"),
     }
     let made = open_admin(&fixture.database).init().expect("tables");
@@ -293,8 +301,8 @@ fn with_a_key_that_may_not_be_read() {
 fn assert_denied(fixture: &OnServer<'_>, right: &str) {
     match fixture.open().acquire(&request("k", long())) {
         Err(StoreError::Denied(text)) => {
-            assert!(text.contains(right), "{right}: {text}");
-            assert!(text.contains("dblock_"), "{right}: {text}");
+            assert!(text.to_string().contains(right), "{right}: {text}");
+            assert!(text.to_string().contains("dblock_"), "{right}: {text}");
         }
         other => panic!("without {right}: {other:?}"),
     }
@@ -305,7 +313,7 @@ fn assert_denied(fixture: &OnServer<'_>, right: &str) {
 fn that_the_user_may_not_create() {
     let database = Database::without_tables(Server::alone());
     match open(&database.url(), wait::LIMIT).init() {
-        Err(StoreError::Denied(text)) => assert!(text.contains("CREATE"), "{text}"),
+        Err(StoreError::Denied(text)) => assert!(text.to_string().contains("CREATE"), "{text}"),
         other => panic!("not denied: {other:?}"),
     }
 }
