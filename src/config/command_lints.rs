@@ -131,7 +131,7 @@ fn most_similar_variable(suffix: &str) -> Option<&'static str> {
 
 /// For a setting that has no variable, says where to put it: in the URL, or in an option.
 fn where_to_put_setting(setting: &str) -> Option<String> {
-    if Field::named(setting).is_some_and(|field| field != Field::Path) {
+    if Field::from_basic_name(setting).is_some_and(|field| field != Field::Path) {
         return Some(format!("put the {setting} in the URL"));
     }
     // Jobs find their key in DBLOCK_KEY.

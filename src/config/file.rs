@@ -21,7 +21,7 @@ use crate::cli::StoreArgs;
 use crate::durations;
 use crate::lock::Key;
 use crate::problem::{Problem, problem};
-use crate::store::{Address, AnyField};
+use crate::store::{Address, Field, Places};
 use crate::system::files::{expand_home, read_string};
 
 /// The configuration file for all users of a host.
@@ -55,26 +55,24 @@ pub(super) fn writable_file_for_caller(environment: &Environment) -> &'static st
     }
 }
 
-/// The top-level settings. A number is a duration, and may also be a string.
-const NAMES: &[(&str, ValueType)] = &[
-    ("url", ValueType::Text),
-    ("user", ValueType::Text),
-    ("password", ValueType::Text),
-    ("password-file", ValueType::Text),
-    ("password-command", ValueType::Text),
-    ("ssl-mode", ValueType::Text),
-    ("ssl-ca", ValueType::Text),
-    ("ssl-capath", ValueType::Text),
-    ("ssl-crl", ValueType::Text),
-    ("ssl-crlpath", ValueType::Text),
-    ("ssl-cert", ValueType::Text),
-    ("ssl-key", ValueType::Text),
-    ("server-public-key-path", ValueType::Text),
-    ("get-server-public-key", ValueType::Flag),
-    ("connect-timeout", ValueType::Number),
-    ("history", ValueType::Flag),
-    ("history-keep", ValueType::Number),
-];
+/// Returns the settings before the first section. A number is a duration, and may also be a string.
+fn top_level_settings() -> Vec<(&'static str, ValueType)> {
+    use ValueType::{Flag, Number, Text};
+
+    let mut all = vec![("url", Text)];
+    for field in Field::allowed_in(Places::CONFIG_FILE) {
+        all.push((field.name(), if field.is_switch() { Flag } else { Text }));
+        if field == Field::Password {
+            all.extend([("password-file", Text), ("password-command", Text)]);
+        }
+    }
+    all.extend([
+        ("connect-timeout", Number),
+        ("history", Flag),
+        ("history-keep", Number),
+    ]);
+    all
+}
 
 const NOT_SECTIONS: &str = "'key' must be a list of sections, each starting with [[key]]";
 
@@ -156,7 +154,7 @@ impl FileEntry {
     /// Checks the name and type of a value before the first section.
     fn validate_top_level(self) -> Result<Self, ConfigError> {
         let name = &self.name;
-        let why = match NAMES.iter().find(|(known, _)| known == name) {
+        let why = match top_level_settings().iter().find(|(known, _)| known == name) {
             Some((_, kind)) if *kind == self.kind => return Ok(self),
             Some((_, ValueType::Number)) if self.kind == ValueType::Text => return Ok(self),
             Some((_, ValueType::Number)) => {
@@ -175,7 +173,7 @@ impl FileEntry {
 
 /// Returns the names of the settings that belong before the first section.
 pub(super) fn top_level_names<'a>() -> impl Iterator<Item = &'a str> {
-    NAMES.iter().map(|(name, _)| *name)
+    top_level_settings().into_iter().map(|(name, _)| name)
 }
 
 /// A configuration file, and what has been read of it: its text, or only its [`Stamp`].
@@ -340,8 +338,8 @@ impl ConfigFile {
 
     /// Returns the durations before the first section.
     pub(super) fn top_level_durations(&self) -> impl Iterator<Item = &FileEntry> {
-        NAMES
-            .iter()
+        top_level_settings()
+            .into_iter()
             .filter(|(_, kind)| *kind == ValueType::Number)
             .filter_map(|(name, _)| self.get(name))
     }
@@ -439,15 +437,16 @@ impl ConfigFile {
     }
 
     fn add_fields(&self, layer: &mut Layer) {
-        for entry in &self.entries {
+        for field in Field::allowed_in(Places::CONFIG_FILE) {
+            let Some(entry) = self.get(field.name()) else {
+                continue;
+            };
             let text = match entry.kind {
                 ValueType::Flag if entry.is_true() => "1",
                 ValueType::Flag => "0",
                 _ => &entry.text,
             };
-            if let Some(field) = AnyField::from_name(&entry.name) {
-                layer.fields.insert(field, text, &entry.origin);
-            }
+            layer.fields.set(field, text, &entry.origin);
         }
     }
 

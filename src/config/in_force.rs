@@ -10,7 +10,7 @@ use crate::cli::values::takes_command;
 use crate::durations::FOREVER;
 use crate::lock::Key;
 use crate::masking::without_passwords;
-use crate::store::{AnyField, Extra, Field};
+use crate::store::Field;
 
 const DEFAULT: &str = "default";
 
@@ -71,7 +71,13 @@ fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {
         rows.push(setting_row("file", path.value.display(), &path.origin));
     }
     rows.push(setting_row("store", address.scheme(), ""));
-    rows.extend(AnyField::all().filter_map(|field| field_row(settings, field)));
+    let (advanced, basic): (Vec<_>, Vec<_>) = Field::all().partition(|field| field.is_advanced());
+    rows.extend(
+        basic
+            .into_iter()
+            .chain(advanced)
+            .filter_map(|field| field_row(settings, field)),
+    );
 
     let from = match &merged.connect_timeout {
         Some(limit) => &limit.origin,
@@ -94,15 +100,15 @@ fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {
 }
 
 /// Returns the row of a field, if it has a value.
-fn field_row(settings: &Settings, field: AnyField) -> Option<EffectiveSetting> {
+fn field_row(settings: &Settings, field: Field) -> Option<EffectiveSetting> {
     let (value, origin) = settings.merged.fields.text_and_origin(field)?;
-    if field == Extra::ConnectTimeout.into() {
+    if field == Field::ConnectTimeout {
         // The effective limit gets a row of its own, whatever its source.
         None
-    } else if field == Field::Password.into() && settings.password_command.is_some() {
+    } else if field == Field::Password && settings.password_command.is_some() {
         // The command may contain a secret of its own.
         Some(setting_row("password-command", "***", origin))
-    } else if field == settings.address.secret_field().into() {
+    } else if field == settings.address.secret_field() {
         Some(setting_row(field.name(), "***", origin))
     } else {
         Some(setting_row(field.name(), value, origin))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::secret::read_password;
 use super::sourced::{ConfigError, Sourced, invalid_value};
 use crate::durations;
-use crate::store::{Extra, Field, Fields};
+use crate::store::{Field, Fields};
 
 /// The connection settings of one source, or of several merged ones.
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ impl Layer {
     /// Takes the time limit from libpq's `connect_timeout`. The value 0, which libpq reads as no
     /// limit, selects dblock's default.
     pub(super) fn apply_connect_timeout(&mut self) -> Result<(), ConfigError> {
-        if let Some((text, origin)) = self.fields.text_and_origin(Extra::ConnectTimeout)
+        if let Some((text, origin)) = self.fields.text_and_origin(Field::ConnectTimeout)
             && text != "0"
         {
             let why = "connect_timeout must be a number of seconds";

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use super::settings::{Settings, credential_variables};
 use super::sources::Sources;
 use crate::cli::StoreArgs;
-use crate::store::{AnyField, Extra, Field};
+use crate::store::Field;
 
 /// No test connects to these.
 const POSTGRES: &str = "postgres://jobs@db.a.test/ops";
@@ -200,19 +200,19 @@ fn the_password_of_one_kind_of_client_goes_to_no_other_store() {
 #[test]
 fn the_variables_of_libpq_that_restrict_a_login_apply() {
     for (name, value, field) in [
-        ("PGSSLMODE", "verify-full", AnyField::from(Field::SslMode)),
-        ("PGREQUIRESSL", "1", Field::SslMode.into()),
-        ("PGSSLROOTCERT", "$DIR/ca.pem", Field::SslCa.into()),
-        ("PGSSLCRL", "$DIR/ca.pem", Extra::SslCrl.into()),
-        ("PGSSLCRLDIR", "$DIR", Extra::SslCrlpath.into()),
+        ("PGSSLMODE", "verify-full", Field::SslMode),
+        ("PGREQUIRESSL", "1", Field::SslMode),
+        ("PGSSLROOTCERT", "$DIR/ca.pem", Field::SslCa),
+        ("PGSSLCRL", "$DIR/ca.pem", Field::SslCrl),
+        ("PGSSLCRLDIR", "$DIR", Field::SslCrlpath),
         (
             "PGSSLMINPROTOCOLVERSION",
             "TLSv1.3",
-            Extra::SslMinProtocolVersion.into(),
+            Field::SslMinProtocolVersion,
         ),
-        ("PGREQUIREAUTH", "md5", Extra::RequireAuth.into()),
-        ("PGREQUIREPEER", "postgres", Extra::Requirepeer.into()),
-        ("PGCHANNELBINDING", "require", Extra::ChannelBinding.into()),
+        ("PGREQUIREAUTH", "md5", Field::RequireAuth),
+        ("PGREQUIREPEER", "postgres", Field::Requirepeer),
+        ("PGCHANNELBINDING", "require", Field::ChannelBinding),
     ] {
         let settings = Home::new().settings(POSTGRES, &[(name, value)]);
         assert!(settings.address.fields.has(field), "{name}");
@@ -301,7 +301,9 @@ fn the_settings_of_tls_in_a_file_apply() {
         let home = Home::new();
         home.write(file, &format!("{heading}\n{name} = '{value}'\n"));
 
-        let field = AnyField::from_name(name).expect("a setting");
+        let field = Field::all()
+            .find(|field| field.name() == name)
+            .expect("a setting");
         let settings = home.settings(MYSQL, &[]);
         assert!(settings.address.fields.has(field), "{name} in {file}");
     }

@@ -23,6 +23,9 @@ mod command_lints;
 mod cron_variables;
 mod defaults;
 mod environment;
+#[cfg(test)]
+#[cfg(feature = "default")]
+mod field_tests;
 mod file;
 #[cfg(test)]
 mod fuzz;

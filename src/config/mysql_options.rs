@@ -10,37 +10,13 @@ use super::sourced::{ConfigError, Sourced, invalid_value, unknown_name_message};
 use crate::cli::StoreArgs;
 use crate::durations;
 use crate::problem::{Problem, problem};
-use crate::store::{Address, Extra, Field, Login};
+use crate::store::{Address, Field, Login, Places};
 
 /// The groups to read. All but dblock's own may contain options of other programs.
 const GROUPS: [&str; 4] = ["client", "client-server", "client-mariadb", "dblock"];
 
-/// The options to read.
-const OPTIONS: &[&str] = &[
-    "host",
-    "port",
-    "socket",
-    "protocol",
-    "database",
-    "user",
-    "password",
-    "ssl-mode",
-    "ssl-ca",
-    "ssl-capath",
-    "ssl-crl",
-    "ssl-crlpath",
-    "ssl-fp",
-    "ssl-fplist",
-    "tls-version",
-    "ssl-cert",
-    "ssl-key",
-    "server-public-key-path",
-    "get-server-public-key",
-    "lock",
-    "connect-timeout",
-    "ssl",
-    "ssl-verify-server-cert",
-];
+/// The options to read, beside those in the table of settings.
+const OTHER_OPTIONS: [&str; 3] = ["connect-timeout", "ssl", "ssl-verify-server-cert"];
 
 /// The files override these variables.
 const VARIABLES: [(&str, Field); 4] = [
@@ -166,15 +142,17 @@ impl MysqlOptions {
         };
 
         let layer = &mut self.layer;
-        if let Some(extra) = Extra::from_name(name, &Extra::TLS)
+        if let Some(field) = Field::from_any_spelling(name, Places::OPTION_FILE)
+            && field.is_advanced()
             && let Some(text) = value
         {
-            layer.fields.insert(extra, text, origin);
+            layer.fields.set(field, text, origin);
             return Ok(());
         }
 
         let (flag, is_on) = parse_flag(name, value);
-        let field = Field::named(name).filter(|field| OPTIONS.contains(&field.name()));
+        let field =
+            Field::from_basic_name(name).filter(|field| field.is_allowed_in(Places::OPTION_FILE));
         match (flag, field, value) {
             ("ssl-cipher" | "tls-ciphersuites", ..) if !is_own => layer.advice.push(format!(
                 "{origin}: {name} does not apply to dblock, which supports only ECDHE with \
@@ -203,7 +181,11 @@ impl MysqlOptions {
                     .advice
                     .push(format!("{origin}: quorum has no effect on MySQL"));
             }
-            _ if is_own && loose.is_none() => return Err(unknown_name_message(name, OPTIONS)),
+            _ if is_own && loose.is_none() => {
+                let fields = Field::allowed_in(Places::OPTION_FILE).map(Field::name);
+                let known: Vec<_> = fields.chain(OTHER_OPTIONS).collect();
+                return Err(unknown_name_message(name, &known));
+            }
             _ => {}
         }
 
@@ -223,7 +205,7 @@ impl MysqlOptions {
             return;
         }
 
-        let has_ca = fields.has(Field::SslCa) || fields.non_empty(Extra::SslCapath).is_some();
+        let has_ca = fields.has(Field::SslCa) || fields.non_empty(Field::SslCapath).is_some();
         let (mode, origin) = match (&self.ssl, &self.verify) {
             (Some((false, origin)), _) => ("disabled", origin),
             (_, Some((true, origin))) if has_ca => ("verify-identity", origin),

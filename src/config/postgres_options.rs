@@ -9,32 +9,29 @@ use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid_value};
 use crate::problem::problem;
-use crate::store::{AnyField, Extra, Field, Fields, Passwords};
+use crate::store::{Field, Fields, Passwords};
 use crate::system::files::{expand_home, read_text};
 use crate::url::{self, normalise_parameter_name};
 
-const VARIABLES: [(&str, AnyField); 18] = [
-    ("PGHOST", AnyField::Public(Field::Host)),
-    ("PGPORT", AnyField::Public(Field::Port)),
-    ("PGDATABASE", AnyField::Public(Field::Database)),
-    ("PGUSER", AnyField::Public(Field::User)),
-    ("PGPASSWORD", AnyField::Public(Field::Password)),
-    ("PGSSLMODE", AnyField::Public(Field::SslMode)),
-    ("PGSSLROOTCERT", AnyField::Public(Field::SslCa)),
-    ("PGSSLCERT", AnyField::Public(Field::SslCert)),
-    ("PGSSLKEY", AnyField::Public(Field::SslKey)),
-    ("PGSSLCRL", AnyField::Extra(Extra::SslCrl)),
-    ("PGSSLCRLDIR", AnyField::Extra(Extra::SslCrlpath)),
-    (
-        "PGSSLMINPROTOCOLVERSION",
-        AnyField::Extra(Extra::SslMinProtocolVersion),
-    ),
-    ("PGREQUIREAUTH", AnyField::Extra(Extra::RequireAuth)),
-    ("PGREQUIREPEER", AnyField::Extra(Extra::Requirepeer)),
-    ("PGAPPNAME", AnyField::Extra(Extra::ApplicationName)),
-    ("PGCHANNELBINDING", AnyField::Extra(Extra::ChannelBinding)),
-    ("PGCONNECT_TIMEOUT", AnyField::Extra(Extra::ConnectTimeout)),
-    ("PGPASSFILE", AnyField::Extra(Extra::Passfile)),
+const VARIABLES: [(&str, Field); 18] = [
+    ("PGHOST", Field::Host),
+    ("PGPORT", Field::Port),
+    ("PGDATABASE", Field::Database),
+    ("PGUSER", Field::User),
+    ("PGPASSWORD", Field::Password),
+    ("PGSSLMODE", Field::SslMode),
+    ("PGSSLROOTCERT", Field::SslCa),
+    ("PGSSLCERT", Field::SslCert),
+    ("PGSSLKEY", Field::SslKey),
+    ("PGSSLCRL", Field::SslCrl),
+    ("PGSSLCRLDIR", Field::SslCrlpath),
+    ("PGSSLMINPROTOCOLVERSION", Field::SslMinProtocolVersion),
+    ("PGREQUIREAUTH", Field::RequireAuth),
+    ("PGREQUIREPEER", Field::Requirepeer),
+    ("PGAPPNAME", Field::ApplicationName),
+    ("PGCHANNELBINDING", Field::ChannelBinding),
+    ("PGCONNECT_TIMEOUT", Field::ConnectTimeout),
+    ("PGPASSFILE", Field::Passfile),
 ];
 
 /// Completes dblock's own settings for PostgreSQL.
@@ -99,7 +96,7 @@ fn layer_from_variables(own: &Fields, environment: &Environment) -> Result<Layer
         if should_use_variable(field, own, environment)
             && let Some(text) = environment.text(name)?
         {
-            layer.fields.insert(field, text, name);
+            layer.fields.set(field, text, name);
         }
     }
 
@@ -109,19 +106,17 @@ fn layer_from_variables(own: &Fields, environment: &Environment) -> Result<Layer
 
 /// Returns whether to use libpq's variable for a field. The variable may be meant for the job's own
 /// database.
-fn should_use_variable(field: AnyField, own: &Fields, environment: &Environment) -> bool {
+fn should_use_variable(field: Field, own: &Fields, environment: &Environment) -> bool {
     let agrees = |field, name| match (own.get(field), environment.get(name)) {
         (Some(own), Some(variable)) => own == variable,
         _ => true,
     };
 
     match field {
-        AnyField::Public(Field::Port) => own.get(Field::Host).is_none(),
+        Field::Port => own.get(Field::Host).is_none(),
         // `PGSSLMODE` could turn off the verification that a CA implies.
-        AnyField::Public(Field::SslMode) => own.get(Field::SslCa).is_none(),
-        AnyField::Public(Field::Password) => {
-            agrees(Field::Host, "PGHOST") && agrees(Field::User, "PGUSER")
-        }
+        Field::SslMode => own.get(Field::SslCa).is_none(),
+        Field::Password => agrees(Field::Host, "PGHOST") && agrees(Field::User, "PGUSER"),
         _ => true,
     }
 }
@@ -143,7 +138,7 @@ pub(super) fn schema_in_url(url: &str) -> Option<String> {
 /// Returns a warning if a variable decides where the locks are, for a URL that all jobs share.
 pub(super) fn store_chosen_by_variable_warning(fields: &Fields) -> Option<String> {
     for (name, field) in VARIABLES {
-        if let AnyField::Public(Field::Host | Field::Port | Field::Database) = field
+        if let Field::Host | Field::Port | Field::Database = field
             && let Some((_, origin)) = fields.text_and_origin(field)
             && origin == name
         {
@@ -162,7 +157,7 @@ fn drop_missing_files(fields: &mut Fields) {
     let mode = fields.get(Field::SslMode).unwrap_or_default();
     let needs_authority = mode.contains("verify") || fields.get(Field::SslCa) == Some("system");
     if names_missing_file(fields, Field::SslCa) && !needs_authority {
-        fields.remove(Field::SslCa);
+        fields.unset(Field::SslCa);
     }
 
     let identity = if fields.has(Field::SslCert) {
@@ -171,17 +166,17 @@ fn drop_missing_files(fields: &mut Fields) {
         Field::SslKey
     };
     if names_missing_file(fields, identity) {
-        fields.remove(Field::SslCert);
-        fields.remove(Field::SslKey);
+        fields.unset(Field::SslCert);
+        fields.unset(Field::SslKey);
     }
 
-    if names_missing_file(fields, Extra::SslCrl) {
-        fields.remove(Extra::SslCrl);
+    if names_missing_file(fields, Field::SslCrl) {
+        fields.unset(Field::SslCrl);
     }
 }
 
 /// Returns whether a field comes from a variable of libpq, and its file does not exist.
-fn names_missing_file(fields: &Fields, field: impl Into<AnyField>) -> bool {
+fn names_missing_file(fields: &Fields, field: Field) -> bool {
     fields.text_and_origin(field).is_some_and(|(path, origin)| {
         origin.starts_with("PG") && !expand_home(Path::new(path)).exists()
     })
@@ -203,16 +198,15 @@ fn add_certificates(fields: &mut Fields, directory: &Path) {
 
     let list = directory.join("root.crl");
     let has_list = list.metadata().is_ok_and(|file| file.len() > 0);
-    if has_list && fields.has(Field::SslCa) && !fields.has(Extra::SslCrlpath) {
-        set_default(fields, Extra::SslCrl, &list);
+    if has_list && fields.has(Field::SslCa) && !fields.has(Field::SslCrlpath) {
+        set_default(fields, Field::SslCrl, &list);
     }
 }
 
 /// Sets a field to a path, unless it has a value.
-fn set_default(fields: &mut Fields, field: impl Into<AnyField>, path: &Path) {
-    let field = field.into();
+fn set_default(fields: &mut Fields, field: Field, path: &Path) {
     if !fields.has(field) {
-        fields.insert(field, path.to_string_lossy(), "default");
+        fields.set(field, path.to_string_lossy(), "default");
     }
 }
 
@@ -238,7 +232,7 @@ fn add_passwords(layer: &mut Layer, environment: &Environment) {
 
 /// Returns the file that the settings name, or else `~/.pgpass` if it exists.
 fn password_file(fields: &Fields, environment: &Environment) -> Option<PathBuf> {
-    if let Some(named) = fields.text(Extra::Passfile) {
+    if let Some(named) = fields.get(Field::Passfile) {
         return Some(expand_home(Path::new(named)));
     }
     let usual = environment.home()?.join(".pgpass");

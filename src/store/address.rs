@@ -2,17 +2,15 @@
 
 use std::path::Path;
 
-use percent_encoding::percent_decode_str;
-
 use super::backends::{BACKENDS, Login, StoreKind};
 use super::endpoint::Endpoint;
-use super::field::{Extra, Field};
+use super::field::Field;
 use super::fields::{Fields, RefusalAdvice};
 use super::keywords;
 use super::secret::Secret;
 use super::url_error::UrlError;
 use crate::problem::Problem;
-use crate::url::{canonical_scheme, is_padding, split_query, takes_password_alone};
+use crate::url::{canonical_scheme, is_padding, takes_password_alone};
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -54,37 +52,14 @@ impl Address {
 
         let rest = match address.login() {
             // The name of an existing lock file may contain a `?`, or end with a space.
-            Login::None => rest.to_owned(),
-            _ => address.take_extra_parameters(rest.trim_end(), origin)?,
+            Login::None => rest,
+            _ => rest.trim_end(),
         };
         let driver = address.backend.driver()?;
-        for (field, text) in (driver.read_url)(&rest)? {
+        for (field, text) in (driver.read_url)(rest)? {
             address.fields.set(field, text, origin);
         }
         Ok(address)
-    }
-
-    /// Reads the parameters that are not a [`Field`], and returns the URL without them.
-    fn take_extra_parameters(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
-        let Some((place, query)) = split_query(url) else {
-            return Ok(url.to_owned());
-        };
-
-        let known = [&Extra::TLS, self.backend.extras].concat();
-        let mut others = Vec::new();
-        for pair in query.split('&') {
-            let (name, value) = pair.split_once('=').unwrap_or_default();
-            if let Some(extra) = Extra::from_name(name, &known) {
-                let value = percent_decode_str(value).decode_utf8_lossy();
-                Secret::reject_embedded_password(&value).map_err(UrlError::new)?;
-                self.fields.insert(extra, value, origin);
-                // Leave a placeholder, because error messages refer to parameters by position.
-                others.push("");
-            } else {
-                others.push(pair);
-            }
-        }
-        Ok(format!("{place}?{}", others.join("&")))
     }
 
     /// Returns whether a URL names the same kind of store as this address, valid or not.

@@ -2,7 +2,6 @@
 
 use super::capabilities::{Capabilities, Requirement};
 use super::endpoint::{Driver, Endpoint};
-use super::field::Extra;
 use super::url_error::UrlError;
 use crate::lock::Grant;
 use crate::problem::Problem;
@@ -31,8 +30,6 @@ pub(super) struct StoreKind {
     /// The form of its URLs.
     pub(super) form: &'static str,
     pub(super) login: Login,
-    /// URL parameters that are removed before the driver parses the URL, beside [`Extra::TLS`].
-    pub(super) extras: &'static [Extra],
     /// `None` if it is not in this build.
     driver: Option<Driver>,
 }
@@ -49,7 +46,6 @@ pub(super) const BACKENDS: &[StoreKind] = &[
     StoreKind {
         scheme: "postgres",
         form: "postgres://USER@HOST[:PORT]/DATABASE",
-        extras: &Extra::LIBPQ,
         #[cfg(feature = "postgres")]
         driver: Some(super::postgres::DRIVER),
         ..StoreKind::DEFAULT
@@ -93,7 +89,6 @@ impl StoreKind {
         tls_scheme: None,
         form: "",
         login: Login::Password,
-        extras: &[],
         driver: None,
     };
 

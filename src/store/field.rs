@@ -1,220 +1,144 @@
-//! The names of a store's connection settings.
+//! The table of connection settings: their names, and where each may be given.
 
 use crate::url::normalise_parameter_name;
 
-/// The name of any setting. [`Field`] is public and cannot grow, so later settings are an
-/// [`Extra`]. [`Fields`](super::Fields) takes either, and treats both alike.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum AnyField {
-    Public(Field),
-    Extra(Extra),
-}
+/// Where a setting may be given by its name.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Places(u8);
 
-impl AnyField {
-    /// Returns all settings, in the order of `dblock config show`.
-    pub(crate) fn all() -> impl Iterator<Item = Self> {
-        let public = Field::ALL.into_iter().map(Self::Public);
-        let extras = Extra::TLS.into_iter().chain(Extra::LIBPQ);
-        public.chain(extras.map(Self::Extra))
-    }
+impl Places {
+    /// The query of a MySQL URL, and likewise for the other stores.
+    pub(crate) const MYSQL: Self = Self(1);
+    pub(crate) const POSTGRES: Self = Self(1 << 1);
+    pub(crate) const REDIS: Self = Self(1 << 2);
+    pub(crate) const ETCD: Self = Self(1 << 3);
+    pub(crate) const ZOOKEEPER: Self = Self(1 << 4);
+    const ANY_URL: Self = Self((1 << 5) - 1);
+    pub(crate) const CONFIG_FILE: Self = Self(1 << 5);
+    /// An option file of MySQL's clients.
+    pub(crate) const OPTION_FILE: Self = Self(1 << 6);
 
-    /// Returns the setting with this name, unless it is a PostgreSQL-only extra.
-    pub(crate) fn from_name(name: &str) -> Option<Self> {
-        if let Some(field) = Field::named(name) {
-            return Some(Self::Public(field));
-        }
-        Extra::from_name(name, &Extra::TLS).map(Self::Extra)
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Public(field) => field.name(),
-            Self::Extra(extra) => extra.name(),
-        }
+    fn includes(self, other: Self) -> bool {
+        self.0 & other.0 == other.0
     }
 }
 
-impl From<Extra> for AnyField {
-    fn from(extra: Extra) -> Self {
-        Self::Extra(extra)
-    }
+macro_rules! places {
+    ($($place:ident),*) => { Places(0 $(| Places::$place.0)*) };
 }
 
-impl From<Field> for AnyField {
-    fn from(field: Field) -> Self {
-        Self::Public(field)
-    }
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Basic,
+    /// 0 or 1. In a URL its name alone means 1.
+    Switch,
+    /// Rarely needed, so `dblock config show` lists it last. In a URL its value may contain any
+    /// character, as in `application_name=job#1`.
+    Advanced,
 }
 
-/// A part of a store's address or login.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Field {
-    Path,
-    Host,
-    Port,
-    Socket,
-    Protocol,
-    Database,
-    User,
-    Password,
-    SslMode,
-    SslCa,
-    SslCert,
-    SslKey,
-    ServerPublicKeyPath,
-    GetServerPublicKey,
-    Settle,
-    Replicas,
-    Quorum,
-    Lock,
+macro_rules! fields {
+    ($($field:ident $name:literal $kind:ident [$($place:ident),*])*) => {
+        /// A part of a store's address or login.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum Field { $($field),* }
+
+        const TABLE: &[(Field, &str, Kind, Places)] =
+            &[$((Field::$field, $name, Kind::$kind, places![$($place),*])),*];
+    };
 }
+
+// Messages list the names in this order.
+fields! {
+    Path                  "path"                     Basic    []
+    Host                  "host"                     Basic    [POSTGRES, OPTION_FILE]
+    Port                  "port"                     Basic    [POSTGRES, OPTION_FILE]
+    Socket                "socket"                   Basic    [MYSQL, REDIS, OPTION_FILE]
+    Protocol              "protocol"                 Basic    [OPTION_FILE]
+    Database              "database"                 Basic    [OPTION_FILE]
+    User                  "user"                     Basic    [CONFIG_FILE, OPTION_FILE]
+    Password              "password"                 Basic    [CONFIG_FILE, OPTION_FILE]
+    SslMode               "ssl-mode"                 Basic    [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    SslCa                 "ssl-ca"                   Basic    [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    SslCapath             "ssl-capath"               Advanced [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    SslCrl                "ssl-crl"                  Advanced [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    SslCrlpath            "ssl-crlpath"              Advanced [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    SslFp                 "ssl-fp"                   Advanced [ANY_URL, OPTION_FILE]
+    SslFplist             "ssl-fplist"               Advanced [ANY_URL, OPTION_FILE]
+    TlsVersion            "tls-version"              Advanced [ANY_URL, OPTION_FILE]
+    SslCert               "ssl-cert"                 Basic    [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    SslKey                "ssl-key"                  Basic    [ANY_URL, CONFIG_FILE, OPTION_FILE]
+    ServerPublicKeyPath   "server-public-key-path"   Basic    [MYSQL, CONFIG_FILE, OPTION_FILE]
+    GetServerPublicKey    "get-server-public-key"    Switch   [MYSQL, CONFIG_FILE, OPTION_FILE]
+    Settle                "settle"                   Basic    [REDIS]
+    Replicas              "replicas"                 Basic    [REDIS]
+    Quorum                "quorum"                   Switch   [REDIS]
+    Lock                  "lock"                     Basic    [MYSQL, POSTGRES, OPTION_FILE]
+    ApplicationName       "application-name"         Advanced [POSTGRES]
+    ChannelBinding        "channel-binding"          Advanced [POSTGRES]
+    ConnectTimeout        "connect-timeout"          Advanced [POSTGRES]
+    Options               "options"                  Advanced [POSTGRES]
+    Passfile              "passfile"                 Advanced [POSTGRES]
+    RequireAuth           "require-auth"             Advanced [POSTGRES]
+    Requirepeer           "requirepeer"              Advanced [POSTGRES]
+    SslMinProtocolVersion "ssl-min-protocol-version" Advanced [POSTGRES]
+    SslNegotiation        "sslnegotiation"           Advanced [POSTGRES]
+}
+
+/// What other clients write, which dblock accepts but does not advertise.
+#[rustfmt::skip]
+const ALIASES: &[(&str, Field, Places)] = &[
+    ("user username", Field::User, places![ANY_URL]),
+    ("password", Field::Password, places![ANY_URL]),
+    ("db database", Field::Database, places![ANY_URL]),
+    ("unixsocket socketpath", Field::Socket, places![MYSQL, REDIS]),
+    ("sslrootcert", Field::SslCa, places![ANY_URL]),
+    ("sslcacerts cacert", Field::SslCa, places![MYSQL, REDIS, ETCD, ZOOKEEPER]),
+    ("sslcrldir", Field::SslCrlpath, places![ANY_URL, OPTION_FILE]),
+    ("allowpublickeyretrieval", Field::GetServerPublicKey, places![MYSQL]),
+];
 
 impl Field {
-    /// All fields.
-    pub(crate) const ALL: [Self; 18] = [
-        Self::Path,
-        Self::Host,
-        Self::Port,
-        Self::Socket,
-        Self::Protocol,
-        Self::Database,
-        Self::User,
-        Self::Password,
-        Self::SslMode,
-        Self::SslCa,
-        Self::SslCert,
-        Self::SslKey,
-        Self::ServerPublicKeyPath,
-        Self::GetServerPublicKey,
-        Self::Settle,
-        Self::Replicas,
-        Self::Quorum,
-        Self::Lock,
-    ];
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        TABLE.iter().map(|(field, ..)| *field)
+    }
+
+    pub(crate) fn allowed_in(place: Places) -> impl Iterator<Item = Self> {
+        Self::all().filter(move |field| field.is_allowed_in(place))
+    }
+
+    /// Returns the field with this name, unless it is an advanced one. `-` and `_` are the same, as
+    /// in MySQL's own files.
+    pub(crate) fn from_basic_name(name: &str) -> Option<Self> {
+        let name = name.replace('_', "-");
+        Self::all().find(|field| field.name() == name && !field.is_advanced())
+    }
+
+    /// Returns the field that a name means in this place, in any client's spelling.
+    pub(crate) fn from_any_spelling(name: &str, place: Places) -> Option<Self> {
+        let name = normalise_parameter_name(name);
+        for (aliases, field, places) in ALIASES {
+            if places.includes(place) && aliases.split(' ').any(|alias| alias == name) {
+                return Some(*field);
+            }
+        }
+        Self::allowed_in(place).find(|field| normalise_parameter_name(field.name()) == name)
+    }
 
     /// Returns the field's name in files and URLs.
-    #[must_use]
     pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Path => "path",
-            Self::Host => "host",
-            Self::Port => "port",
-            Self::Socket => "socket",
-            Self::Protocol => "protocol",
-            Self::Database => "database",
-            Self::User => "user",
-            Self::Password => "password",
-            Self::SslMode => "ssl-mode",
-            Self::SslCa => "ssl-ca",
-            Self::SslCert => "ssl-cert",
-            Self::SslKey => "ssl-key",
-            Self::ServerPublicKeyPath => "server-public-key-path",
-            Self::GetServerPublicKey => "get-server-public-key",
-            Self::Settle => "settle",
-            Self::Replicas => "replicas",
-            Self::Quorum => "quorum",
-            Self::Lock => "lock",
-        }
+        TABLE[self as usize].1
     }
 
-    /// Returns the field with this name, in which `-` and `_` are the same, as in
-    /// MySQL's own files.
-    #[must_use]
-    pub(crate) fn named(name: &str) -> Option<Self> {
-        let name = name.replace('_', "-");
-        Self::ALL.into_iter().find(|field| field.name() == name)
+    pub(crate) fn is_switch(self) -> bool {
+        TABLE[self as usize].2 == Kind::Switch
     }
 
-    /// Returns whether the field is 0 or 1. In a URL its name alone means 1.
-    pub(super) fn is_switch(self) -> bool {
-        matches!(self, Self::GetServerPublicKey | Self::Quorum)
-    }
-}
-
-/// A setting that is not among the public ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Extra {
-    SslCapath,
-    SslCrl,
-    SslCrlpath,
-    SslFp,
-    SslFplist,
-    TlsVersion,
-    ApplicationName,
-    ChannelBinding,
-    ConnectTimeout,
-    Options,
-    Passfile,
-    RequireAuth,
-    Requirepeer,
-    SslMinProtocolVersion,
-    SslNegotiation,
-}
-
-impl Extra {
-    /// The TLS settings, which every store on a server accepts.
-    pub(crate) const TLS: [Self; 6] = [
-        Self::SslCapath,
-        Self::SslCrl,
-        Self::SslCrlpath,
-        Self::SslFp,
-        Self::SslFplist,
-        Self::TlsVersion,
-    ];
-
-    /// The settings that only PostgreSQL accepts.
-    pub(crate) const LIBPQ: [Self; 9] = [
-        Self::ApplicationName,
-        Self::ChannelBinding,
-        Self::ConnectTimeout,
-        Self::Options,
-        Self::Passfile,
-        Self::RequireAuth,
-        Self::Requirepeer,
-        Self::SslMinProtocolVersion,
-        Self::SslNegotiation,
-    ];
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::SslCapath => "ssl-capath",
-            Self::SslCrl => "ssl-crl",
-            Self::SslCrlpath => "ssl-crlpath",
-            Self::SslFp => "ssl-fp",
-            Self::SslFplist => "ssl-fplist",
-            Self::TlsVersion => "tls-version",
-            Self::ApplicationName => "application-name",
-            Self::ChannelBinding => "channel-binding",
-            Self::ConnectTimeout => "connect-timeout",
-            Self::Options => "options",
-            Self::Passfile => "passfile",
-            Self::RequireAuth => "require-auth",
-            Self::Requirepeer => "requirepeer",
-            Self::SslMinProtocolVersion => "ssl-min-protocol-version",
-            Self::SslNegotiation => "sslnegotiation",
-        }
+    pub(crate) fn is_advanced(self) -> bool {
+        TABLE[self as usize].2 == Kind::Advanced
     }
 
-    /// Finds the setting with this name in `known`, accepting other clients' spellings.
-    pub(crate) fn from_name(name: &str, known: &[Self]) -> Option<Self> {
-        let name = normalise_parameter_name(name).replace("sslcrldir", "sslcrlpath");
-        known
-            .iter()
-            .copied()
-            .find(|extra| normalise_parameter_name(extra.name()) == name)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn field_names_are_unique() {
-        for field in Field::ALL {
-            assert_eq!(Field::named(field.name()), Some(field));
-        }
-        assert_eq!(Field::named("ssl_ca"), Some(Field::SslCa));
-        assert_eq!(Field::named("ssl"), None);
+    pub(crate) fn is_allowed_in(self, place: Places) -> bool {
+        TABLE[self as usize].3.includes(place)
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::error::Result;
-use super::field::{AnyField, Extra, Field};
+use super::field::Field;
 use super::passwords::Passwords;
 use super::url_error::UrlError;
 use crate::problem::Problem;
@@ -35,7 +35,7 @@ struct FieldValue {
 /// Values from one or several sources.
 #[derive(Clone, Default)]
 pub(crate) struct Fields {
-    values: BTreeMap<AnyField, FieldValue>,
+    values: BTreeMap<Field, FieldValue>,
     /// Per-host passwords, used if none is given. Set after the sources are merged.
     pub(crate) passwords: Passwords,
     /// The fallback user and password, tried if the server refuses the login in `values`. Set after
@@ -57,77 +57,52 @@ pub(crate) enum RefusalAdvice {
     Library,
 }
 
-/// Shows the names of the public fields, but no values, because some are secrets.
+/// Shows the names of the fields, but no values, because some are secrets.
 impl fmt::Debug for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let given = Field::ALL.into_iter().filter(|&field| self.has(field));
-        f.debug_set().entries(given.map(Field::name)).finish()
+        f.debug_set()
+            .entries(self.values.keys().map(|field| field.name()))
+            .finish()
     }
 }
 
-/// The public accessors, which take only a [`Field`].
 impl Fields {
     /// Sets a field. `origin` names the value's source in messages.
     pub(crate) fn set(&mut self, field: Field, text: impl Into<String>, origin: &str) {
-        self.insert(field, text, origin);
-    }
-
-    /// Removes the value of a field.
-    pub(crate) fn unset(&mut self, field: Field) {
-        self.remove(field);
-    }
-
-    /// Returns the value of a field.
-    #[must_use]
-    pub(crate) fn get(&self, field: Field) -> Option<&str> {
-        self.text(field)
-    }
-
-    /// Returns the source of a field's value.
-    #[must_use]
-    pub(crate) fn origin(&self, field: Field) -> Option<&str> {
-        self.text_and_origin(field).map(|(_, origin)| origin)
-    }
-}
-
-impl Fields {
-    /// Sets a field. `origin` names the value's source in messages.
-    pub(crate) fn insert(
-        &mut self,
-        field: impl Into<AnyField>,
-        text: impl Into<String>,
-        origin: &str,
-    ) {
         let value = FieldValue {
             text: text.into(),
             origin: origin.into(),
         };
-        self.values.insert(field.into(), value);
+        self.values.insert(field, value);
     }
 
-    pub(crate) fn remove(&mut self, field: impl Into<AnyField>) {
-        self.values.remove(&field.into());
-    }
-
-    /// Returns a value and its source.
-    pub(crate) fn text_and_origin(&self, field: impl Into<AnyField>) -> Option<(&str, &str)> {
-        let value = self.values.get(&field.into())?;
-        Some((&value.text, &value.origin))
+    pub(crate) fn unset(&mut self, field: Field) {
+        self.values.remove(&field);
     }
 
     /// Returns a value, even an empty one.
-    pub(crate) fn text(&self, field: impl Into<AnyField>) -> Option<&str> {
+    pub(crate) fn get(&self, field: Field) -> Option<&str> {
         self.text_and_origin(field).map(|(text, _)| text)
     }
 
+    /// Returns the source of a field's value.
+    pub(crate) fn origin(&self, field: Field) -> Option<&str> {
+        self.text_and_origin(field).map(|(_, origin)| origin)
+    }
+
+    pub(crate) fn text_and_origin(&self, field: Field) -> Option<(&str, &str)> {
+        let value = self.values.get(&field)?;
+        Some((&value.text, &value.origin))
+    }
+
     /// Returns a value, unless it is empty.
-    pub(crate) fn non_empty(&self, field: impl Into<AnyField>) -> Option<&str> {
-        self.text(field).filter(|text| !text.is_empty())
+    pub(crate) fn non_empty(&self, field: Field) -> Option<&str> {
+        self.get(field).filter(|text| !text.is_empty())
     }
 
     /// Returns whether a field has a value, even an empty one.
-    pub(crate) fn has(&self, field: impl Into<AnyField>) -> bool {
-        self.values.contains_key(&field.into())
+    pub(crate) fn has(&self, field: Field) -> bool {
+        self.values.contains_key(&field)
     }
 
     /// Returns whether a field is 1.
@@ -140,12 +115,7 @@ impl Fields {
     }
 
     /// Returns the error for an invalid value.
-    pub(super) fn invalid_value(
-        &self,
-        field: impl Into<AnyField>,
-        why: impl Into<Problem>,
-    ) -> UrlError {
-        let field = field.into();
+    pub(super) fn invalid_value(&self, field: Field, why: impl Into<Problem>) -> UrlError {
         let name = field.name();
         let why = why.into();
         match self.text_and_origin(field) {
@@ -166,10 +136,10 @@ impl Fields {
         let has_remote_host = self.get(Host).is_some_and(|host| host != "localhost");
         let mut decided = Vec::new();
         if has_remote_host || self.has(Socket) {
-            decided.extend([Host, Port, Socket, Protocol].map(AnyField::from));
+            decided.extend([Host, Port, Socket, Protocol]);
         }
 
-        let authorities = [AnyField::from(Field::SslCa), Extra::SslCapath.into()];
+        let authorities = [Field::SslCa, Field::SslCapath];
         if authorities.iter().any(|&field| self.has(field)) {
             decided.extend(authorities);
         }
@@ -233,13 +203,13 @@ mod tests {
     fn authorities_come_from_one_source() {
         let file = fields(&[(Field::SslCa, "/ca.pem")]);
         let mut directory = Fields::default();
-        directory.insert(Extra::SslCapath, "/certs", "test");
-        directory.insert(Extra::SslCrl, "/crl.pem", "test");
+        directory.set(Field::SslCapath, "/certs", "test");
+        directory.set(Field::SslCrl, "/crl.pem", "test");
 
         let mut file_first = file.clone();
         file_first.fill(&directory);
-        assert!(!file_first.has(Extra::SslCapath));
-        assert!(file_first.has(Extra::SslCrl));
+        assert!(!file_first.has(Field::SslCapath));
+        assert!(file_first.has(Field::SslCrl));
 
         directory.fill(&file);
         assert!(!directory.has(Field::SslCa));

@@ -14,7 +14,7 @@
 // | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
 // | `backends.rs` | the table of stores |
 // | `keywords.rs` | libpq's connection strings |
-// | `field.rs`, `fields.rs` | the names of the connection settings; their values and sources |
+// | `field.rs`, `fields.rs` | the table of connection settings; their values and sources |
 // | `secret.rs`, `passwords.rs` | a password; the passwords for several hosts |
 // | `address.rs`, `url_error.rs` | from a URL and other sources to an endpoint |
 // | `queue/` | whose turn it is among the waiters of a key |
@@ -101,7 +101,7 @@ pub(crate) use capabilities::{Capabilities, Feature, Requirement};
 pub(crate) use contract::{Amendment, Backend, Canceller, WAITER_FORGOTTEN};
 pub(crate) use declarations::Declarations;
 pub(crate) use endpoint::{Endpoint, Limits, Reliance, ReplicaReads};
-pub(crate) use field::{AnyField, Extra, Field};
+pub(crate) use field::{Field, Places};
 pub(crate) use fields::{Fields, LoginSource, RefusalAdvice};
 pub(crate) use finding::{
     CLUSTER, Finding, GROWTH_CHECK, JOBS_CHECK, ORIGIN_CHECK, REPLICA_CHECK, Severity,

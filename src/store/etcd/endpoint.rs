@@ -3,8 +3,8 @@
 use super::server::EtcdBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
-use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
-use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
+use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
+use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Places, UrlError, UrlFields};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
     capabilities: Capabilities {
@@ -18,7 +18,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
 const URL: UrlSyntax = UrlSyntax {
     form: "etcd://HOST[:PORT]",
     port: 2379,
-    parameters: TLS_PARAMETERS,
+    place: Places::ETCD,
 };
 
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {

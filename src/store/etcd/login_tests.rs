@@ -124,7 +124,7 @@ fn gateway_to(addresses: &str, timeout: Duration) -> Gateway {
     let syntax = UrlSyntax {
         form: "",
         port: 1,
-        parameters: &[],
+        place: crate::store::Places::ETCD,
     };
     let url = format!("//jobs:{PASSWORD}@{addresses}");
     let fields = Fields::of_url(syntax.read(&url).expect("a URL"));

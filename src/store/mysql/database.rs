@@ -2,21 +2,12 @@
 
 use super::public_key::ServerKey;
 use crate::store::net::{Server, ServerAddress, UrlSyntax, parse_port};
-use crate::store::{Extra, Field, Fields, UrlError};
+use crate::store::{Field, Fields, Places, UrlError};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "mysql://USER@HOST[:PORT]/DATABASE",
     port: 3306,
-    parameters: &[
-        Field::Socket,
-        Field::SslMode,
-        Field::SslCa,
-        Field::SslCert,
-        Field::SslKey,
-        Field::ServerPublicKeyPath,
-        Field::GetServerPublicKey,
-        Field::Lock,
-    ],
+    place: Places::MYSQL,
 };
 
 /// The sockets of Debian's packages, Red Hat's, and the vendors' archives.
@@ -100,8 +91,8 @@ fn without_unneeded_tls(fields: &Fields) -> Fields {
 
     let mut relevant = fields.clone();
     if has_socket && !asks_for_tls {
-        for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
-            relevant.remove(extra);
+        for field in [Field::SslCapath, Field::SslFp, Field::SslFplist] {
+            relevant.unset(field);
         }
     }
     relevant

@@ -543,7 +543,7 @@ mod tests {
         let syntax = UrlSyntax {
             form: "",
             port: 1,
-            parameters: &[],
+            place: crate::store::Places::ETCD,
         };
         let server = Server::new(&fields, &syntax, false).expect("a server");
         Dialer::new(server, Limits::for_command(Duration::from_secs(60)))

@@ -32,7 +32,4 @@ pub(super) use error::{
 pub(super) use server::{Server, ServerEndpoint, SqlAccess};
 pub(super) use server_address::{Peer, ServerAddress};
 pub(super) use stream::Stream;
-pub(super) use url::{
-    TLS_PARAMETERS, UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode,
-    split_checked, unknown_parameter_message,
-};
+pub(super) use url::{Url, UrlSyntax, parse_port, percent_decode, reject_embedded_passwords};

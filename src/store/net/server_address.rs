@@ -144,7 +144,7 @@ mod tests {
             fields.set(*field, *text, "test");
         }
         let syntax = UrlSyntax {
-            parameters: &[],
+            place: crate::store::Places::ETCD,
             port: 3306,
             form: "x://HOST",
         };

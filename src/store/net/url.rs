@@ -10,19 +10,20 @@ use percent_encoding::percent_decode_str;
 
 use crate::problem::{Advice, Problem, problem};
 use crate::store::tls::TlsMode;
-use crate::store::{Field, Secret, UrlError, UrlFields};
+use crate::store::{Field, Places, Secret, UrlError, UrlFields};
 use crate::url::{UrlParts, normalise_parameter_name, password_in_parameter};
 
-pub(crate) const TLS_PARAMETERS: &[Field] =
-    &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
+/// Parameters that only concern an application's data.
+const IGNORED: &str = "allowcleartextpasswords characterencoding charset collation encoding \
+    parsetime servertimezone useunicode";
 
 /// The URLs of one kind of server.
 pub(crate) struct UrlSyntax {
     pub(crate) form: &'static str,
     /// The default port.
     pub(crate) port: u16,
-    /// The supported query parameters.
-    pub(crate) parameters: &'static [Field],
+    /// The store, in the table of settings.
+    pub(crate) place: Places,
 }
 
 impl UrlSyntax {
@@ -40,21 +41,37 @@ impl UrlSyntax {
     }
 
     fn parse(&self, rest: &str) -> Result<UrlFields, Problem> {
-        let parts = split_checked(rest)?;
-        let mut fields = self.parse_before_query(parts)?;
-        self.add_parameters(parts.query, &mut fields)?;
+        let url = Url::parse(rest, self.place)?;
+        let mut fields = self.parse_before_query(url.parts)?;
 
-        for (field, text) in &fields {
-            // All other fields appear in messages.
-            if *field != Field::Password {
-                Secret::reject_embedded_password(text)?;
+        // A syntax error is reported even if an unknown name precedes it.
+        let decoded: Result<Vec<_>, _> = url.parameters.iter().map(Parameter::decode).collect();
+        for (parameter, (name, value)) in url.parameters.iter().zip(decoded?) {
+            match (parameter.field, &*normalise_parameter_name(&name)) {
+                (Some(field), _) => self.add_parameter(&mut fields, field, value)?,
+                (None, name) if IGNORED.split(' ').any(|ignored| ignored == name) => {}
+                // Clients disagree on whether these check the server's identity.
+                (None, "ssl" | "usessl" | "tls") => {
+                    return Err(problem!(
+                        "the parameters 'ssl', 'useSSL' and 'tls' are not supported",
+                        "to configure TLS, use ssl-mode=verify-identity, ssl-mode=required or \
+                         ssl-mode=disabled"
+                    ));
+                }
+                (None, _) => {
+                    let names: Vec<_> = Field::allowed_in(self.place).map(Field::name).collect();
+                    let advice = format!("the supported parameters are {}", names.join(", "));
+                    return Err(url.unknown_parameter(parameter).advise(advice));
+                }
             }
         }
+
+        reject_embedded_passwords(&fields)?;
         Ok(fields)
     }
 
     /// Returns the fields in the login, the hosts and the path.
-    fn parse_before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, Problem> {
+    pub(crate) fn parse_before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, Problem> {
         let hosts = parse_hosts(parts.hosts, self.port)?;
         // A URL is taken literally: without a port it means the default port, whatever other
         // sources say. Only `localhost` may still turn out to be a socket.
@@ -82,105 +99,152 @@ impl UrlSyntax {
         Ok(fields)
     }
 
-    fn add_parameters(&self, query: &str, fields: &mut UrlFields) -> Result<(), Problem> {
-        // A syntax error is reported even if an unknown name precedes it.
-        let mut pairs = Vec::new();
-        for (place, pair) in numbered_pairs(query) {
-            pairs.push((place, parse_pair(pair)?));
-        }
-
-        for (place, (name, value)) in pairs {
-            let Some(field) =
-                self.parameter_field(&name, || unknown_parameter_message(query, place))?
-            else {
-                continue;
-            };
-
-            // If a parameter is repeated, the last value wins, for backward compatibility.
-            let may_repeat = self.parameters.contains(&field);
-            let has_other_value = fields
-                .iter()
-                .any(|(earlier, text)| *earlier == field && *text != value);
-            if has_other_value && !may_repeat {
-                return Err(problem!(
-                    "{} is set to two different values: remove one of them",
-                    field.name()
-                ));
-            }
-
-            if field == Field::Socket {
-                fields.push((Field::Protocol, "socket".to_owned()));
-            }
-            if field == Field::SslMode {
-                TlsMode::from_name(&value)?;
-            }
-            fields.push((field, value));
-        }
-        Ok(())
-    }
-
-    /// Returns the field of a parameter, also under other clients' names for it, or `None` if it
-    /// only concerns an application's data.
-    fn parameter_field(
+    pub(crate) fn add_parameter(
         &self,
-        name: &str,
-        unknown: impl Fn() -> String,
-    ) -> Result<Option<Field>, Problem> {
-        let name = normalise_parameter_name(name);
-        let name = match name.as_str() {
-            "user" | "username" => return Ok(Some(Field::User)),
-            "password" => return Ok(Some(Field::Password)),
-            "db" | "database" => return Ok(Some(Field::Database)),
-            "charset"
-            | "encoding"
-            | "characterencoding"
-            | "useunicode"
-            | "collation"
-            | "parsetime"
-            | "servertimezone"
-            | "allowcleartextpasswords" => return Ok(None),
-            // Clients disagree on whether these check the server's identity.
-            "ssl" | "usessl" | "tls" => {
-                let modes = "ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled";
-                return Err(problem!(
-                    "the parameters 'ssl', 'useSSL' and 'tls' are not supported",
-                    "to configure TLS, use {modes}"
-                ));
-            }
-            "unixsocket" | "socketpath" => "socket",
-            "sslrootcert" | "sslcacerts" | "cacert" => "sslca",
-            "allowpublickeyretrieval" => "getserverpublickey",
-            other => other,
-        };
-
-        let supported: Vec<_> = self.parameters.iter().map(|field| field.name()).collect();
-        match supported
+        fields: &mut UrlFields,
+        field: Field,
+        value: String,
+    ) -> Result<(), Problem> {
+        // The last value of a repeated parameter wins, but the login and the database must agree.
+        let may_repeat = field.is_allowed_in(self.place);
+        let has_other_value = fields
             .iter()
-            .find(|known| normalise_parameter_name(known) == name)
-        {
-            Some(known) => Ok(Field::named(known)),
-            None => Err(Problem::from(unknown()).advise(format!(
-                "the supported parameters are {}",
-                supported.join(", ")
-            ))),
+            .any(|(earlier, text)| *earlier == field && *text != value);
+        if has_other_value && !may_repeat {
+            return Err(problem!(
+                "{} is set to two different values: remove one of them",
+                field.name()
+            ));
         }
+
+        if field == Field::Socket {
+            fields.push((Field::Protocol, "socket".to_owned()));
+        }
+        if field == Field::SslMode {
+            TlsMode::from_name(&value)?;
+        }
+        fields.push((field, value));
+        Ok(())
     }
 }
 
-/// Splits the part of a URL after the scheme's colon. An ambiguous one is refused: hosts that are
-/// meant to share a lock would silently each get their own.
-pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, Problem> {
-    let rest = rest
-        .strip_prefix("//")
-        .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
-    let parts = UrlParts::parse(rest);
+/// Fails if a field contains a password, because all but the password itself appear in messages.
+pub(crate) fn reject_embedded_passwords(fields: &UrlFields) -> Result<(), Problem> {
+    fields
+        .iter()
+        .filter(|(field, _)| *field != Field::Password)
+        .try_for_each(|(_, text)| Secret::reject_embedded_password(text))
+}
+
+/// The part of a URL after the scheme's colon.
+pub(crate) struct Url<'a> {
+    pub(crate) parts: UrlParts<'a>,
+    pub(crate) parameters: Vec<Parameter<'a>>,
+    /// The query without the advanced settings, whose values may contain any character.
+    strict_query: String,
+}
+
+impl<'a> Url<'a> {
+    pub(crate) fn parse(rest: &'a str, place: Places) -> Result<Self, Problem> {
+        let rest = rest
+            .strip_prefix("//")
+            .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
+        let parts = UrlParts::parse(rest);
+
+        let mut parameters = Vec::new();
+        let mut strict = Vec::new();
+        for (position, text) in (1..).zip(parts.query.split('&')) {
+            let name = percent_decode_str(parameter_name(text)).decode_utf8_lossy();
+            let field = Field::from_any_spelling(&name, place);
+            let parameter = Parameter {
+                position,
+                text,
+                field,
+            };
+            if let Some(value) = parameter.advanced_value() {
+                Secret::reject_embedded_password(&value)?;
+                strict.push("");
+            } else {
+                strict.push(text);
+            }
+            if !text.is_empty() {
+                parameters.push(parameter);
+            }
+        }
+
+        let strict_query = strict.join("&");
+        let before_query = &rest[..rest.len() - parts.query.len()];
+        reject_ambiguous(&format!("{before_query}{strict_query}"), parts)?;
+        Ok(Self {
+            parts,
+            parameters,
+            strict_query,
+        })
+    }
+
+    /// Names the parameter, or only its position if it may be part of a password.
+    pub(crate) fn unknown_parameter(&self, parameter: &Parameter<'_>) -> Problem {
+        let name = parameter_name(parameter.text);
+        let is_word = name
+            .chars()
+            .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
+        let query = &self.strict_query;
+        let may_have_password =
+            query.contains('@') || password_in_parameter(query.as_bytes()).is_some();
+
+        if is_word && !may_have_password {
+            return problem!("unknown parameter '{name}'");
+        }
+        let position = parameter.position;
+        problem!("unknown parameter in the URL (parameter {position} after the '?')")
+    }
+}
+
+/// A `NAME=VALUE` of a query, as it is written.
+pub(crate) struct Parameter<'a> {
+    /// Counted from 1.
+    position: usize,
+    text: &'a str,
+    /// The setting that it names, if the store has it.
+    pub(crate) field: Option<Field>,
+}
+
+impl Parameter<'_> {
+    fn advanced_value(&self) -> Option<String> {
+        self.field.filter(|field| field.is_advanced())?;
+        let (_, value) = self.text.split_once('=')?;
+        Some(percent_decode_str(value).decode_utf8_lossy().into_owned())
+    }
+
+    /// Returns the name and the value.
+    pub(crate) fn decode(&self) -> Result<(String, String), Problem> {
+        let is_switch = Field::from_basic_name(self.text).is_some_and(Field::is_switch);
+        let (name, value) = match self.text.split_once('=') {
+            Some(parts) => parts,
+            None if is_switch => (self.text, "1"),
+            None => {
+                return Err(with_password_hint(
+                    "each parameter after '?' must be NAME=VALUE",
+                ));
+            }
+        };
+
+        let value = self
+            .advanced_value()
+            .map_or_else(|| percent_decode(value), Ok)?;
+        Ok((percent_decode(name)?, value))
+    }
+}
+
+/// Refuses an ambiguous URL: hosts that are meant to share a lock would silently each get their own.
+fn reject_ambiguous(rest: &str, parts: UrlParts<'_>) -> Result<(), Problem> {
     let UrlParts {
         login, hosts, path, ..
     } = parts;
 
     // ZooKeeper's paths arrive with their slashes encoded.
     let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
-    let is_parameter = |part| Field::named(parameter_name(part)).is_some();
+    let is_parameter = |part| Field::from_basic_name(parameter_name(part)).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
         with_password_hint(
             "the URL ends with a space or contains a control character, such as a tab or a newline",
@@ -209,48 +273,9 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, Problem> {
             "put '?' before the first parameter, or encode '&' as %26 if it is part of the path"
         )
     } else {
-        return Ok(parts);
+        return Ok(());
     };
     Err(why)
-}
-
-/// Returns each `NAME=VALUE` of a query with its place, by which a message may name it.
-pub(crate) fn numbered_pairs(query: &str) -> impl Iterator<Item = (usize, &str)> {
-    query
-        .split('&')
-        .enumerate()
-        .filter(|(_, pair)| !pair.is_empty())
-}
-
-/// Names the parameter at this place of a query, by its position if it may be part of a password.
-pub(crate) fn unknown_parameter_message(query: &str, place: usize) -> String {
-    let name = parameter_name(query.split('&').nth(place).unwrap_or_default());
-    let is_word = name
-        .chars()
-        .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
-    let may_have_password =
-        query.contains('@') || password_in_parameter(query.as_bytes()).is_some();
-
-    if is_word && !may_have_password {
-        return format!("unknown parameter '{name}'");
-    }
-    format!(
-        "unknown parameter in the URL (parameter {} after the '?')",
-        place + 1
-    )
-}
-
-pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), Problem> {
-    let (name, value) = match pair.split_once('=') {
-        Some(parts) => parts,
-        None if Field::named(pair).is_some_and(Field::is_switch) => (pair, "1"),
-        None => {
-            return Err(with_password_hint(
-                "each parameter after '?' must be NAME=VALUE",
-            ));
-        }
-    };
-    Ok((percent_decode(name)?, percent_decode(value)?))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -369,7 +394,7 @@ mod tests {
         let syntax = UrlSyntax {
             form: "",
             port: 1,
-            parameters: &[Field::Socket, Field::SslMode, Field::SslCa],
+            place: Places::MYSQL,
         };
         syntax.read(rest).map(Fields::of_url)
     }

@@ -8,7 +8,7 @@ use super::url::URL;
 use crate::problem::problem;
 use crate::store::Field::{self, Host, Port, SslCa, SslCert, SslKey, SslMode};
 use crate::store::net::{Dial, Peer, Server, parse_port};
-use crate::store::{Extra, Fields, UrlError};
+use crate::store::{Fields, UrlError};
 
 /// Where the packages of Debian and Red Hat put the socket. Not /tmp, where anybody can listen.
 const SOCKETS: &str = "/var/run/postgresql";
@@ -56,7 +56,7 @@ impl Database {
                 ));
             }
         };
-        let binding = match fields.text_and_origin(Extra::ChannelBinding) {
+        let binding = match fields.text_and_origin(Field::ChannelBinding) {
             None | Some(("prefer", _)) => BindingMode::Prefer,
             Some(("disable", _)) => BindingMode::Disable,
             Some(("require", _)) => BindingMode::Require,
@@ -91,19 +91,19 @@ impl Database {
 
     /// Returns the user whose process must be behind a socket: `requirepeer`.
     pub(super) fn server_user(&self) -> Option<&str> {
-        self.fields.non_empty(Extra::Requirepeer)
+        self.fields.non_empty(Field::Requirepeer)
     }
 
     /// Returns whether the URL says to begin with the TLS handshake. dblock always asks for TLS first,
     /// which every server accepts, but not every proxy.
     pub(super) fn asks_for_direct_tls(&self) -> bool {
-        self.fields.text(Extra::SslNegotiation) == Some("direct")
+        self.fields.get(Field::SslNegotiation) == Some("direct")
     }
 
     /// Returns whether `require_auth` admits a login method. It lists either those that it
     /// admits, or with `!` those that it forbids.
     pub(super) fn allows_auth_method(&self, method: &str) -> bool {
-        let Some(list) = self.fields.non_empty(Extra::RequireAuth) else {
+        let Some(list) = self.fields.non_empty(Field::RequireAuth) else {
             return true;
         };
 
@@ -142,10 +142,10 @@ impl Database {
         &'a self,
         server: &'a Server,
     ) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let application = self.fields.text(Extra::ApplicationName).unwrap_or("dblock");
+        let application = self.fields.get(Field::ApplicationName).unwrap_or("dblock");
         let options = self
             .fields
-            .text(Extra::Options)
+            .get(Field::Options)
             .map(|text| ("options", text));
         let always = [
             ("user", user(server)),
@@ -175,7 +175,7 @@ fn set_derived_field(fields: &mut Fields, field: Field, text: &str, source: Fiel
 fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
     let authority = fields
         .non_empty(SslCa)
-        .or(fields.non_empty(Extra::SslCapath));
+        .or(fields.non_empty(Field::SslCapath));
     let given = fields
         .get(SslMode)
         .map(|name| name.to_ascii_lowercase().replace('_', "-"));
@@ -213,11 +213,11 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
 }
 
 fn unset_tls_files(fields: &mut Fields) {
-    for field in [SslCa, SslCert, SslKey] {
+    use Field::{SslCapath, SslCrl, SslCrlpath, SslFp, SslFplist, TlsVersion};
+
+    let trust = [SslCa, SslCapath, SslCrl, SslCrlpath, SslFp, SslFplist];
+    for field in trust.into_iter().chain([SslCert, SslKey, TlsVersion]) {
         fields.unset(field);
-    }
-    for extra in Extra::TLS {
-        fields.remove(extra);
     }
 }
 

@@ -1,29 +1,23 @@
 //! The URLs of libpq, and what other clients and hosted services add to them. Pure.
 
 use crate::problem::{Problem, problem};
-use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
-use crate::store::net::{
-    UrlSyntax, numbered_pairs, parse_pair, parse_port, percent_decode, split_checked,
-    unknown_parameter_message,
-};
-use crate::store::{Secret, UrlError, UrlFields};
+use crate::store::Field::{self, Database, Host, Port, SslMode};
+use crate::store::net::{Url, UrlSyntax, parse_port, percent_decode, reject_embedded_passwords};
+use crate::store::{Places, UrlError, UrlFields};
 use crate::url::{UrlParts, normalise_parameter_name};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",
     port: 5432,
-    parameters: &[SslCa, SslCert, SslKey, Lock],
+    place: Places::POSTGRES,
 };
 
-/// Parameters that mean the same for other stores.
-const COMMON: &str =
-    "charset database db encoding lock password sslca sslcert sslkey sslrootcert user username";
-
 /// Parameters that change neither the server nor the security of a connection.
-const IGNORED: &str = "clientencoding connectionlimit currentschema fallbackapplicationname \
-    keepalives keepalivescount keepalivesidle keepalivesinterval loadbalancehosts pgbouncer pool \
-    poolmaxconns pooltimeout preparethreshold schema searchpath sockettimeout sslcompression \
-    sslmaxprotocolversion sslnegotiation sslsni supa tcpkeepalive tcpusertimeout timezone uselibpqcompat";
+const IGNORED: &str = "charset clientencoding connectionlimit currentschema encoding \
+    fallbackapplicationname keepalives keepalivescount keepalivesidle keepalivesinterval \
+    loadbalancehosts pgbouncer pool poolmaxconns pooltimeout preparethreshold schema searchpath \
+    sockettimeout sslcompression sslmaxprotocolversion sslsni supa tcpkeepalive tcpusertimeout \
+    timezone uselibpqcompat";
 
 pub(super) fn read(rest: &str) -> Result<UrlFields, UrlError> {
     parse(rest).map_err(UrlError::new)
@@ -32,19 +26,14 @@ pub(super) fn read(rest: &str) -> Result<UrlFields, UrlError> {
 /// Reads what is particular to PostgreSQL, and leaves the rest to the common parser. A later
 /// value replaces an earlier one.
 fn parse(rest: &str) -> Result<UrlFields, Problem> {
-    let parts = split_checked(rest)?;
-    let UrlParts {
-        login,
-        hosts,
-        query,
-        ..
-    } = parts;
+    let url = Url::parse(rest, URL.place)?;
+    let hosts = url.parts.hosts;
 
     let mut own = host_and_port(hosts)?;
     let mut others = Vec::new();
     let mut named_hosts = Vec::new();
-    for (number, pair) in numbered_pairs(query) {
-        let (name, value) = parse_pair(pair)?;
+    for parameter in &url.parameters {
+        let (name, value) = parameter.decode()?;
         match (&*normalise_parameter_name(&name), &*value) {
             ("host", _) => named_hosts.push(value),
             ("port", _) => own.push((Port, value)),
@@ -66,25 +55,30 @@ fn parse(rest: &str) -> Result<UrlFields, Problem> {
             }
             ("gssencmode", "disable" | "prefer") | ("sslcertmode", "allow") => {}
             (name, _) if IGNORED.split(' ').any(|ignored| ignored == name) => {}
-            (name, _) if COMMON.split(' ').any(|common| common == name) => others.push(pair),
-            _ => {
-                let unknown = unknown_parameter_message(query, number);
-                return Err(problem!("{unknown}", "see POSTGRESQL in 'man dblock'"));
-            }
+            _ => match parameter.field {
+                Some(field) => others.push((field, value)),
+                None => {
+                    return Err(url
+                        .unknown_parameter(parameter)
+                        .advise("see POSTGRESQL in 'man dblock'"));
+                }
+            },
         }
     }
 
     own.push((Host, named_hosts.join(",")));
     own.retain(|(_, text)| !text.is_empty());
-    for (_, text) in &own {
-        Secret::reject_embedded_password(text)?;
-    }
+    reject_embedded_passwords(&own)?;
 
     // The common parser only checks the hosts, and rejects a port without a host.
     let stand_in = if hosts.starts_with(':') { "h" } else { "" };
-    let path = parts.relative_path();
-    let common = format!("//{login}@{stand_in}{hosts}/{path}?{}", others.join("&"));
-    let mut fields = URL.read(&common)?;
+    let hosts = &format!("{stand_in}{hosts}");
+    let mut fields = URL.parse_before_query(UrlParts { hosts, ..url.parts })?;
+    for (field, value) in others {
+        URL.add_parameter(&mut fields, field, value)?;
+    }
+    reject_embedded_passwords(&fields)?;
+
     fields.retain(|(field, _)| *field != Host);
     Ok([fields, own].concat())
 }

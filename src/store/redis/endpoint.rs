@@ -6,11 +6,13 @@ use super::health::{self, RedisOptions};
 use super::server::RedisBackend;
 use crate::durations::duration;
 use crate::lock::Ttl;
-use crate::store::Field::{Database, Replicas, Settle, Socket, SslCa, SslCert, SslKey, SslMode};
+use crate::store::Field::{Database, Replicas, Settle};
 use crate::store::endpoint::Driver;
 use crate::store::kv::{KvStore, Quorum};
 use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
-use crate::store::{Backend, Capabilities, Endpoint, Feature, Field, Fields, Limits, UrlError};
+use crate::store::{
+    Backend, Capabilities, Endpoint, Feature, Field, Fields, Limits, Places, UrlError,
+};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
     capabilities: Capabilities {
@@ -25,16 +27,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
 const URL: UrlSyntax = UrlSyntax {
     form: "redis://HOST[:PORT]",
     port: 6379,
-    parameters: &[
-        Socket,
-        SslMode,
-        SslCa,
-        SslCert,
-        SslKey,
-        Settle,
-        Replicas,
-        Field::Quorum,
-    ],
+    place: Places::REDIS,
 };
 
 /// How long a server that may have lost leases grants none, unless the URL says otherwise.

@@ -11,7 +11,7 @@ use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
 
 use super::certificate::Certificate;
 use crate::problem::{Problem, problem};
-use crate::store::{Extra, Field, Fields, UrlError};
+use crate::store::{Field, Fields, UrlError};
 use crate::system::errors::describe;
 use crate::system::files::{self, expand_home, undo_windows_encoding};
 
@@ -116,7 +116,7 @@ impl TlsFiles {
             fields.get(Field::SslCa),
             fields.get(Field::SslCert),
             fields.get(Field::SslKey),
-            fields.non_empty(Extra::SslCrl),
+            fields.non_empty(Field::SslCrl),
         ];
         named
             .into_iter()
@@ -173,7 +173,7 @@ fn load_authorities(
         None => Vec::new(),
     };
 
-    if let Some(directory) = fields.non_empty(Extra::SslCapath) {
+    if let Some(directory) = fields.non_empty(Field::SslCapath) {
         for file in hashed_files(directory, "") {
             all.extend(parse_certificates(&file.text).unwrap_or_default());
         }
@@ -182,7 +182,7 @@ fn load_authorities(
                 "{directory} has no certificates with hashed file names",
                 "run 'openssl rehash' on the directory"
             );
-            return Err(fields.invalid_value(Extra::SslCapath, why));
+            return Err(fields.invalid_value(Field::SslCapath, why));
         }
     }
     Ok(all)
@@ -191,14 +191,14 @@ fn load_authorities(
 /// Returns the lists in `ssl-crl` and `ssl-crlpath`, or `None` if neither is set.
 fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
     let mut all = None;
-    if let Some(path) = fields.non_empty(Extra::SslCrl) {
+    if let Some(path) = fields.non_empty(Field::SslCrl) {
         let file =
-            KeyFile::from_path(path).map_err(|why| fields.invalid_value(Extra::SslCrl, why))?;
+            KeyFile::from_path(path).map_err(|why| fields.invalid_value(Field::SslCrl, why))?;
         let lists = parse_revocation_lists(&file)
-            .map_err(|why| fields.invalid_value(Extra::SslCrl, why))?;
+            .map_err(|why| fields.invalid_value(Field::SslCrl, why))?;
         all = Some(lists);
     }
-    if let Some(directory) = fields.non_empty(Extra::SslCrlpath) {
+    if let Some(directory) = fields.non_empty(Field::SslCrlpath) {
         let lists = all.get_or_insert_default();
         for file in hashed_files(directory, "r") {
             lists.extend(parse_revocation_lists(&file).unwrap_or_default());

@@ -15,7 +15,7 @@ use super::files::TlsFiles;
 use super::mode::TlsMode;
 use super::trust::Verifier;
 use crate::problem::{Problem, problem};
-use crate::store::{Extra, Field, Fields, UrlError};
+use crate::store::{Field, Fields, UrlError};
 use crate::system::errors::describe;
 use crate::system::files::{expand_home, read_string};
 
@@ -49,7 +49,7 @@ impl Tls {
     /// authority, a check of the server's identity.
     pub(crate) fn new(fields: &Fields) -> Result<Self, UrlError> {
         let has_file = fields.non_empty(Field::SslCa).is_some();
-        let has_authority = has_file || fields.non_empty(Extra::SslCapath).is_some();
+        let has_authority = has_file || fields.non_empty(Field::SslCapath).is_some();
         let fingerprints = fingerprints(fields)?;
 
         let mode = match fields.get(Field::SslMode) {
@@ -222,10 +222,8 @@ impl Tls {
 /// Returns the TLS versions to offer. A `tls-version` that lists only versions before 1.2 is
 /// ignored.
 fn protocol_versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
-    let minimum = fields
-        .text(Extra::SslMinProtocolVersion)
-        .unwrap_or_default();
-    let list = fields.text(Extra::TlsVersion).unwrap_or_default();
+    let minimum = fields.get(Field::SslMinProtocolVersion).unwrap_or_default();
+    let list = fields.get(Field::TlsVersion).unwrap_or_default();
     let list_omits_1_2 = list.contains("1.3") && !list.contains("1.2");
     if minimum.contains("1.3") || list_omits_1_2 {
         vec![&TLS13]
@@ -237,12 +235,12 @@ fn protocol_versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> 
 /// Returns the hashes in `ssl-fp`, and in the file `ssl-fplist`.
 fn fingerprints(fields: &Fields) -> Result<Vec<String>, UrlError> {
     let mut text = fields
-        .non_empty(Extra::SslFp)
+        .non_empty(Field::SslFp)
         .unwrap_or_default()
         .to_owned();
-    if let Some(path) = fields.non_empty(Extra::SslFplist) {
+    if let Some(path) = fields.non_empty(Field::SslFplist) {
         let wrong = |why: Problem| {
-            fields.invalid_value(Extra::SslFplist, why.prefixed(format!("{path}: ")))
+            fields.invalid_value(Field::SslFplist, why.prefixed(format!("{path}: ")))
         };
         let list =
             read_string(&expand_home(path.as_ref())).map_err(|error| wrong(describe(&error)))?;

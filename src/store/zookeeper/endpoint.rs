@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::server::ZooKeeperBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
-use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
-use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
+use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
+use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Places, UrlError, UrlFields};
 use crate::url::UrlParts;
 
 pub(in crate::store) const DRIVER: Driver = Driver {
@@ -23,7 +23,7 @@ pub(in crate::store) const DRIVER: Driver = Driver {
 const URL: UrlSyntax = UrlSyntax {
     form: "zookeeper://HOST[:PORT]",
     port: 2181,
-    parameters: TLS_PARAMETERS,
+    place: Places::ZOOKEEPER,
 };
 
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
