@@ -6,7 +6,7 @@
 //! | `sources.rs` | the precedence of the sources; start here |
 //! | `layer.rs`, `settings.rs` | what one source contributes, and the merged result |
 //! | `environment.rs` | variables, and the default paths of files |
-//! | `file.rs`, `defaults.rs` | the configuration file, and its defaults for options |
+//! | `file/`, `defaults.rs` | the configuration file, and its defaults for options |
 //! | `mysql_options.rs`, `option_file.rs` | the settings of MySQL's own clients |
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
