@@ -24,7 +24,7 @@ fn a_blocked_command_does_not_make_a_finished_job_run_again(fleet: &Fleet) {
     assert!(!runs(), "the success still counts");
 
     other_command().code(0);
-    assert!(runs(), "a command that has run clears it");
+    assert!(!runs(), "and also after another command has run");
 }
 
 fn cron_mails_a_block_with_an_end_once(fleet: &Fleet) {

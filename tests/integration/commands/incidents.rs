@@ -254,7 +254,7 @@ fn a_nightly_job_gets_an_hour_if_its_hosts_may_still_be_waiting() {
     assert_says(
         &trouble.message,
         &["due at 02:00", "the store was down", "dblock run"],
-        &["cron"],
+        &["cron is running"],
     );
 }
 
@@ -350,7 +350,7 @@ fn a_store_that_is_restored_under_another_url_names_the_outage_as_the_cause() {
     // The job's hosts may still be waiting for the store.
     assert_eq!(site.kinds("01-05 04:00"), NOTHING);
     let lost = site.only("01-05 05:05", "trouble critical job");
-    assert_says(&lost.message, &["the store was down"], &["cron"]);
+    assert_says(&lost.message, &["the store was down"], &["cron is running"]);
 }
 
 #[test]

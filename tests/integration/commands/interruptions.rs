@@ -427,6 +427,11 @@ fn a_slow_run_is_judged_by_its_timeout_and_its_grace() {
     stop(slow, SIGTERM);
 
     let slow = running(fleet, &line("--grace 6h"), ENDLESS);
+    let printed = fleet.alerts();
+    assert!(
+        matches!(&printed[..], [one] if one.starts_with("trouble warning RESTARTED")),
+        "{printed:?}"
+    );
     for (time, words) in [
         ("01-05 07:00", "trouble warning STUCK"),
         ("01-05 08:05", "trouble critical STUCK"),

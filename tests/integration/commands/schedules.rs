@@ -343,10 +343,9 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
 
     fleet
         .at("01-14 02:00")
-        .cron("--success-exit 1", "exit 1")
-        .wait()
+        .dblock("run --key $K-plain --success-exit 1 false")
         .code(1);
-    fleet.dblock("status --check --max-age 1h $K").code(0);
+    fleet.dblock("status --check --max-age 1h $K-plain").code(0);
 }
 
 #[test]

@@ -420,6 +420,7 @@ fn is_about_mail(name: &str) -> bool {
         "dblock-outage-",
         "dblock-not-started-",
         "dblock-metrics-",
+        "dblock-settings-",
         "dblock-undelivered-",
     ]
     .iter()

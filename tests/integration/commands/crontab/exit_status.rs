@@ -10,7 +10,7 @@ use crate::support::fleet::Fleet;
 /// Returns the entry that the conversion suggests for a nightly command. With `--leftovers kill`,
 /// no step is observed.
 fn suggested_entry(command: &str) -> String {
-    let text = format!("# dblock: --tries 2 --leftovers kill\n{NIGHTLY}{command}\n");
+    let text = format!("# dblock: --leftovers kill\n{NIGHTLY}{command}\n");
     let converted = crontab(&[], &text).code(0);
     let (_, rest) = converted
         .stderr_text()
