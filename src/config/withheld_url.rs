@@ -112,10 +112,12 @@ fn store_checksum(settings: &Settings) -> String {
         .into_iter()
         .map(|(name, _)| name.to_lowercase())
         .collect();
-    hosts.sort();
     if hosts.is_empty() {
-        hosts.push(settings.endpoint.identity());
+        // A quorum names its servers only there.
+        let identity = settings.endpoint.identity();
+        hosts.extend(identity.split([' ', ',']).map(str::to_owned));
     }
+    hosts.sort();
 
     let scheme = settings.address.scheme();
     let database = match (scheme, settings.database().trim_matches('/')) {

@@ -49,7 +49,6 @@ pub(crate) use read::redirections::file_for_errors;
 pub(crate) use read::scheduled::{
     ExpectedJob, abandoned_keys, expected_jobs, notes_on_undeclarable_jobs,
 };
-pub(crate) use read::setsid::may_become_setsid;
 pub(crate) use read::table::{NameLookup, Table};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::keys::lines_with_generated_key;

@@ -70,8 +70,10 @@ pub(crate) fn host_problems(overview: &Overview) -> Vec<HostProblem> {
         };
 
         let keys: Vec<Key> = findings.iter().map(|(key, _)| (*key).clone()).collect();
+        let sightings = findings.iter().map(|(_, finding)| finding.seen_at);
+        let last_seen = sightings.max().unwrap_or(latest.seen_at);
         problems.push(HostProblem {
-            summary: describe(latest, &keys, overview),
+            summary: describe(latest, last_seen, &keys, overview),
             step: advise(kind, &host, &keys, overview),
             seen_at: latest.seen_at,
             host,
@@ -82,7 +84,7 @@ pub(crate) fn host_problems(overview: &Overview) -> Vec<HostProblem> {
     problems
 }
 
-fn describe(finding: &HostFinding, keys: &[Key], overview: &Overview) -> String {
+fn describe(finding: &HostFinding, last_seen: StoreTime, keys: &[Key], overview: &Overview) -> String {
     let host = &finding.host;
     let count = keys.len();
     let names = list_first_names(keys);
@@ -102,7 +104,7 @@ fn describe(finding: &HostFinding, keys: &[Key], overview: &Overview) -> String 
             "{host} starts {count} jobs as two users, so only one user's job runs each time: {names}"
         ),
         (HostTrouble::Lost { remaining }, _) => {
-            let since = format_time_with_zone(finding.seen_at, overview.now);
+            let since = format_time_with_zone(last_seen, overview.now);
             match keys {
                 [key] => format!(
                     "{host} has not been seen starting {key} since {since}, so {remaining} may have \
@@ -119,7 +121,11 @@ fn describe(finding: &HostFinding, keys: &[Key], overview: &Overview) -> String 
 
 fn advise(kind: HostProblemKind, host: &str, keys: &[Key], overview: &Overview) -> String {
     match kind {
-        HostProblemKind::Stale => format!("update the crontab on {host}"),
+        HostProblemKind::Stale => {
+            // Otherwise the job is still expected at the old time for which the host last ran it.
+            let declare = overview.suggester.command("crontab --declare");
+            format!("update the crontab on {host}, then run there: crontab -l | {declare}")
+        }
         HostProblemKind::TwoUsers => {
             let entries = if keys.len() == 1 { "entry" } else { "entries" };
             format!("give one user's {entries} another --key")

@@ -117,20 +117,6 @@ pub(crate) fn detach_from_caller() -> io::Result<()> {
     Ok(())
 }
 
-/// Closes every descriptor, and points the standard streams at `/dev/null`.
-///
-/// # Safety
-///
-/// Whatever owns a descriptor must never be used or dropped afterwards.
-#[expect(unsafe_code, reason = "the descriptors may have owners")]
-pub(crate) unsafe fn close_all_descriptors() {
-    redirect_streams_to_null();
-    for number in descriptors_above_stderr() {
-        // SAFETY: the caller has promised that nothing uses it again.
-        unsafe { nix::libc::close(number) };
-    }
-}
-
 fn descriptors_above_stderr() -> Vec<i32> {
     let Ok(files) = fs::read_dir("/proc/self/fd") else {
         return Vec::new();

@@ -45,7 +45,6 @@ fn run_test_job() -> Result<(), Error> {
             path: None,
             inherited,
             heir_of: None,
-            may_become_setsid: false,
         }
     })
     .context("cannot start the guard process")?;

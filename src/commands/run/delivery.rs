@@ -75,18 +75,23 @@ impl Delivery {
         while clock::now() < deadline && self.wait_for_event(Some(deadline), events) {}
     }
 
-    /// Stores the last lines with the history. This is the last call to the store.
+    /// Stores the last lines with the history, if there are any. It then takes `last_call` too, and
+    /// closes the store.
     pub(super) fn store_last_lines(
         &mut self,
         grant: &Grant,
         console: Console,
         events: &mut Events,
+        last_call: &mut Option<Call>,
     ) {
         if self.tail.is_empty() {
             return;
         }
 
         events.send_call(Call::KeepOutput(grant.clone(), self.tail.clone()));
+        if let Some(call) = last_call.take() {
+            events.send_call(call);
+        }
         for incoming in events.close_store_within(TIMEOUT) {
             self.interrupted |= asks_to_stop(&incoming);
             if let Some(Reply::Recorded(Err(error))) = incoming.reply() {

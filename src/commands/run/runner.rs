@@ -152,13 +152,14 @@ impl<'a> Runner<'a> {
         if start.is_some() || !result.succeeded || result.was_interrupted() {
             events.send_call(Call::KeepContext(grant.clone(), self.context));
         }
-        if self.spec.keep_output && !result.succeeded {
-            delivery.store_last_lines(grant, console, events);
-        }
         // After a loss the store may be out of reach, and is not worth waiting for.
         let sighted_start =
             start.filter(|_| !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)));
-        events.close_store_after(Call::note_host(&grant.key, sighted_start));
+        let mut sighting = Call::note_host(&grant.key, sighted_start);
+        if self.spec.keep_output && !result.succeeded {
+            delivery.store_last_lines(grant, console, events, &mut sighting);
+        }
+        events.close_store_after(sighting);
         self.setup.guard.dismiss();
         if let Some(service) = self.service {
             service.finish(&outcome, mail.as_ref().map(|mail| &mail.daemon));
@@ -346,6 +347,13 @@ impl<'a> Runner<'a> {
                     service.start_reporting();
                 }
                 Event::Started
+            }
+            Report::Detached { former, .. } => {
+                // The job is in another session now, so the keyboard's signals have to reach dblock.
+                if let Some(terminal) = &self.setup.terminal {
+                    terminal.take_back(Some(nix::unistd::Pid::from_raw(former)));
+                }
+                return None;
             }
             Report::NotStarted(fault) => Event::NotStarted(fault),
             // The job stopped because it needs the terminal, which dblock now has. This happens

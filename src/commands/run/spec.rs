@@ -307,7 +307,6 @@ impl RunSpec {
             path: config::search_path(),
             inherited,
             heir_of: (!terminal::in_pipeline()).then(getpgrp),
-            may_become_setsid: crate::crontab::may_become_setsid(&self.command),
         }
     }
 }

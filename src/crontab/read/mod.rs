@@ -14,7 +14,6 @@
 //! | `arguments.rs`, `directives.rs` | the options in such a line, and those in its comment |
 //! | `expansion.rs`, `usage.rs` | its arguments with the values of the crontab's variables; what is wrong with them |
 //! | `scheduled.rs` | all lines of a job that has `--every` |
-//! | `setsid.rs` | a command whose first process may turn into setsid(1) |
 //! | `alert.rs` | a line that starts `dblock alert` |
 
 pub(super) mod alert;
@@ -33,7 +32,6 @@ pub(super) mod naming;
 pub(super) mod passwords;
 pub(super) mod redirections;
 pub(super) mod scheduled;
-pub(super) mod setsid;
 pub(super) mod shell;
 pub(super) mod steps;
 pub(super) mod syntax;

@@ -12,7 +12,6 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::{Pid, getpid, tcsetpgrp};
 
-use super::stand_in;
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::job::witness::Witness;
 use crate::system::clock::{self, Tick};
@@ -36,8 +35,6 @@ pub struct JobSpec {
     pub inherited: Inherited,
     /// If this process group is in the terminal's foreground, the job takes its place at startup.
     pub heir_of: Option<Pid>,
-    /// Whether the command may turn into setsid(1), which must not lead the process group.
-    pub may_become_setsid: bool,
 }
 
 /// The child's error if it did not execute the job because the deadline has passed.
@@ -57,13 +54,13 @@ pub(super) fn start(
             .is_some_and(|group| tty.is_in_foreground(group))
     });
     let invitation = witness.map(Witness::join_group_callback);
-    let (inherited, may_become_setsid) = (spec.inherited, spec.may_become_setsid);
+    let inherited = spec.inherited;
     let parent = getpid();
 
     let mut command = build_command(&spec.command, &spec.remove, set);
     command.args(&spec.arguments).process_group(0);
     // SAFETY: the guard is single-threaded, so no other thread can hold a lock at the fork.
-    // `invite_witness` and the stand-in rely on this. The other calls are async-signal-safe.
+    // `invite_witness` relies on this, because it allocates. The other calls are async-signal-safe.
     unsafe {
         command.pre_exec(move || {
             fork::die_with(parent);
@@ -76,9 +73,6 @@ pub(super) fn start(
                 // the parent gets there. SIGTTOU is blocked here, so a background
                 // group may do this.
                 tcsetpgrp(terminal, getpid()).ok();
-            }
-            if may_become_setsid {
-                stand_in::fork_job()?;
             }
             restore_inherited(inherited)?;
 

@@ -17,7 +17,7 @@
 mod capture;
 mod inner_jobs;
 mod launch;
-mod stand_in;
+mod setsid;
 mod targets;
 
 use std::collections::HashSet;
@@ -53,6 +53,13 @@ pub enum Change {
     Continued,
     /// It was killed by this signal from the keyboard.
     Interrupted(i32),
+    /// Its first process, `former`, was setsid(1), whose child `leader` has taken its place.
+    Detached {
+        /// The process that has exited.
+        former: Pid,
+        /// The new first process.
+        leader: Pid,
+    },
     /// Its first process ended.
     Ended(Ended),
     /// No process is left in its group or, if the tree was terminated or killed, in the tree.
@@ -62,6 +69,7 @@ pub enum Change {
 /// A job that was started.
 #[derive(Debug)]
 pub struct Job {
+    spec: JobSpec,
     leader: Pid,
     /// Exists while the first process lives, if there is a terminal.
     witness: Option<Witness>,
@@ -107,6 +115,7 @@ impl Job {
 
         let leader = launch::start(spec, set, deadline, terminal, witness.as_ref())?;
         Ok(Self {
+            spec: spec.clone(),
             leader,
             witness,
             ended: None,
@@ -315,6 +324,13 @@ impl Job {
         }
 
         if let Some(Fate::Ended(ended)) = processes::ask(self.leader, Question::Ended)? {
+            if ended == Ended::Exited(0)
+                && let Some(successor) = setsid::find_successor(self.leader, &self.spec)
+            {
+                changes.push(self.follow(successor));
+                return self.collect_leader_changes(changes);
+            }
+
             self.ended = Some(ended);
             // Dropping the witness ends it, so that it does not count as left behind.
             if let Some(mut witness) = self.witness.take()
@@ -326,6 +342,14 @@ impl Job {
             changes.push(Change::Ended(ended));
         }
         Ok(())
+    }
+
+    /// Makes the child of a setsid(1) the first process. It has left the terminal's session.
+    fn follow(&mut self, leader: Pid) -> Change {
+        self.witness = None;
+        self.targets.follow(leader);
+        let former = std::mem::replace(&mut self.leader, leader);
+        Change::Detached { former, leader }
     }
 
     /// Returns the signal of a stop that counts as the terminal's, or `None` for any other stop.
@@ -361,7 +385,12 @@ impl Job {
     /// is below a process that has left the group. The search for it runs twice,
     /// because a search can miss a process that is forking.
     fn group_is_empty(&self) -> bool {
-        let has_orphans = || processes::has_living_child(Some(self.leader));
+        let mut groups = self.targets.former_leaders().clone();
+        groups.push(self.leader);
+        let has_orphans = || {
+            let mut groups = groups.iter();
+            groups.any(|group| processes::has_living_child(Some(*group)))
+        };
         if has_orphans() {
             return false;
         }
@@ -370,7 +399,7 @@ impl Job {
 
     /// Returns the children that are reaped separately, to keep their pids reserved.
     fn separately_reaped_children(&self) -> Vec<Pid> {
-        let mut children = Vec::new();
+        let mut children = self.targets.former_leaders().clone();
         if !self.targets.is_leader_reaped() {
             children.push(self.leader);
         }
@@ -386,7 +415,13 @@ impl Job {
             return;
         }
         let own = self.separately_reaped_children();
-        for child in processes::children(getpid()) {
+        let children = processes::children(getpid());
+
+        // If the first process has ended just now, its successor may be among these.
+        if self.ended.is_none() && processes::has_ended(self.leader) {
+            return;
+        }
+        for child in children {
             if !own.contains(&child) {
                 processes::reap(child);
             }
@@ -420,7 +455,6 @@ mod tests {
             path: Some("/usr/bin:/bin".into()),
             inherited: Inherited::now(SigSet::empty()),
             heir_of: None,
-            may_become_setsid: false,
         };
         let fault = Job::start(&spec, &[], clock::now()).expect_err("it is too late");
         assert_eq!(fault.kind, Unstarted::TooLate);

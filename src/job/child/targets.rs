@@ -13,9 +13,11 @@ use crate::system::signals::{self, Sig};
 
 #[derive(Debug)]
 pub(crate) struct Targets {
-    leader: Pid,
     /// Locked while the first process is reaped, and while its pid is used.
     group: Mutex<GroupAddress>,
+    /// Earlier first processes, which were setsid(1). They stay unreaped for as long as the present
+    /// one, so that their groups can be signalled.
+    former_leaders: Mutex<Vec<Pid>>,
     known: Roster,
     /// Whether the whole tree must be gone, and not only the group.
     is_whole: AtomicBool,
@@ -25,7 +27,7 @@ pub(crate) struct Targets {
 #[derive(Debug)]
 enum GroupAddress {
     /// By the pid of its first process, which has not been reaped.
-    ByLeader,
+    ByLeader(Pid),
     /// By a pinned group, because the first process has been reaped and its pid may be reused.
     Pinned(Option<PinnedGroup>),
     /// The job is over, and what it has left behind is left alone.
@@ -36,10 +38,19 @@ impl Targets {
     pub(in crate::job) fn new(leader: Pid, known: Roster) -> Self {
         known.set_leader(leader);
         Self {
-            leader,
-            group: Mutex::new(GroupAddress::ByLeader),
+            group: Mutex::new(GroupAddress::ByLeader(leader)),
+            former_leaders: Mutex::default(),
             known,
             is_whole: AtomicBool::new(false),
+        }
+    }
+
+    /// Makes another process the first one, and its group the job's group.
+    pub(super) fn follow(&self, successor: Pid) {
+        if let GroupAddress::ByLeader(leader) = &mut *self.group() {
+            self.former_leaders().push(*leader);
+            *leader = successor;
+            self.known.set_leader(successor);
         }
     }
 
@@ -54,8 +65,8 @@ impl Targets {
 
     /// Sends a signal to the first process, unless that has been reaped.
     pub(crate) fn signal_leader(&self, sig: Sig) {
-        if let GroupAddress::ByLeader = *self.group() {
-            signals::send(self.leader, sig.number()).ok();
+        if let GroupAddress::ByLeader(leader) = *self.group() {
+            signals::send(leader, sig.number()).ok();
         }
     }
 
@@ -67,7 +78,10 @@ impl Targets {
 
     /// Continues the group if its first process is stopped, and so unable to react to a signal.
     pub(crate) fn continue_if_stopped(&self) {
-        if Entry::of(self.leader).is_some_and(|leader| leader.is_stopped()) {
+        let GroupAddress::ByLeader(leader) = *self.group() else {
+            return;
+        };
+        if Entry::of(leader).is_some_and(|leader| leader.is_stopped()) {
             self.forward(Sig::Cont);
         }
     }
@@ -75,8 +89,10 @@ impl Targets {
     /// Signals the group in one step, so that its members cannot escape by forking.
     pub(crate) fn signal_group(&self, number: i32) {
         match &*self.group() {
-            GroupAddress::ByLeader => {
-                drop(signals::send(Pid::from_raw(-self.leader.as_raw()), number))
+            GroupAddress::ByLeader(leader) => {
+                for group in self.former_leaders().iter().chain([leader]) {
+                    signals::send(Pid::from_raw(-group.as_raw()), number).ok();
+                }
             }
             GroupAddress::Pinned(Some(group)) => drop(group.signal(number)),
             GroupAddress::Pinned(None) | GroupAddress::Dismissed => {}
@@ -87,7 +103,7 @@ impl Targets {
     pub(crate) fn signal_all(&self, number: i32) {
         self.signal_group(number);
         let signalled = match *self.group() {
-            GroupAddress::ByLeader => Some(self.leader),
+            GroupAddress::ByLeader(leader) => Some(leader),
             GroupAddress::Pinned(_) => None,
             GroupAddress::Dismissed => return,
         };
@@ -109,22 +125,30 @@ impl Targets {
     }
 
     pub(super) fn is_leader_reaped(&self) -> bool {
-        !matches!(*self.group(), GroupAddress::ByLeader)
+        !matches!(*self.group(), GroupAddress::ByLeader(_))
     }
 
     /// Reaps the first process, unless that has been done.
     pub(super) fn reap_leader(&self) {
         let mut group = self.group();
-        if let GroupAddress::ByLeader = *group {
+        if let GroupAddress::ByLeader(leader) = *group {
             // Pin the group before its id can be reused.
-            *group = GroupAddress::Pinned(PinnedGroup::new(self.leader).ok());
-            processes::reap(self.leader);
+            *group = GroupAddress::Pinned(PinnedGroup::new(leader).ok());
+            processes::reap(leader);
+            self.former_leaders().clear();
         }
     }
 
     /// Sends no more signals, and lets a pinned group outlive this process.
     pub(super) fn stop_signalling(&self) {
         *self.group() = GroupAddress::Dismissed;
+    }
+
+    /// Take this lock after that of the group, or alone.
+    pub(super) fn former_leaders(&self) -> MutexGuard<'_, Vec<Pid>> {
+        self.former_leaders
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn group(&self) -> MutexGuard<'_, GroupAddress> {

@@ -52,6 +52,13 @@ pub(crate) enum Report {
     Ready,
     /// The job was started. Contains the pid of its first process.
     Started(i32),
+    /// The job's first process was setsid(1), and its child has taken its place.
+    Detached {
+        /// The pid of the process that has exited.
+        former: i32,
+        /// The pid of the new first process.
+        leader: i32,
+    },
     /// The job could not be started.
     NotStarted(StartFault),
     /// The job was stopped, by the terminal with this signal or by somebody else.

@@ -226,6 +226,10 @@ impl GuardedJob {
                 Change::Stopped(number) => Report::Stopped(number),
                 Change::Continued => Report::Continued,
                 Change::Interrupted(number) => Report::Interrupted(number),
+                Change::Detached { former, leader } => Report::Detached {
+                    former: former.as_raw(),
+                    leader: leader.as_raw(),
+                },
                 Change::Ended(ended) => Report::Ended(ended),
                 Change::Gone => Report::Gone,
             });

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::presence::{GONE_AFTER, GONE_AFTER_DUE_TIMES};
 use crate::records::roster::{RosterEntry, SeenLine};
 use crate::schedule::decision::calendar::Calendar;
 use crate::schedule::decision::due::{DAY, Every, HOUR, MAX_STAGGER, distance};
@@ -18,10 +19,6 @@ const TWO_USERS_AFTER: Duration = HOUR.saturating_mul(22);
 
 /// A host counts as a standby once it has started the job beside another for this long.
 const STANDBY_AFTER: Duration = DAY.saturating_mul(7);
-
-/// How long the last host has to be alone: more than a long weekend, and for this many due times.
-const ALONE_AFTER: Duration = DAY.saturating_mul(4);
-const ALONE_AFTER_DUE_TIMES: usize = 3;
 
 /// A problem with one host of one job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -237,11 +234,11 @@ impl ScheduleState {
             return Vec::new();
         }
         let is_lasting =
-            until.since(alone_since) >= ALONE_AFTER && have_missed(ALONE_AFTER_DUE_TIMES);
+            until.since(alone_since) >= GONE_AFTER && have_missed(GONE_AFTER_DUE_TIMES);
 
         let mut findings: Vec<HostFinding> = Vec::new();
         for entry in others.into_iter().rev() {
-            let together_since = entry.first_seen.max(remaining.first_seen);
+            let together_since = present_since(entry).max(remaining.first_seen);
             let was_standby = entry.last_seen().since(together_since) >= STANDBY_AFTER;
             if was_standby && !findings.iter().any(|finding| finding.host == entry.host) {
                 findings.push(HostFinding {
@@ -265,6 +262,12 @@ impl ScheduleState {
             due.host != name && started > since + HOUR && !due.is_first_start_intended()
         })
     }
+}
+
+/// Returns since when a host has started the job without a long break.
+fn present_since(entry: &RosterEntry) -> StoreTime {
+    let firsts = entry.lines.iter().map(|line| line.first);
+    firsts.min().unwrap_or(entry.first_seen)
 }
 
 /// Returns the checksum by which the journal names a cron expression.

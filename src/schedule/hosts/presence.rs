@@ -17,6 +17,10 @@ pub(super) const RENEWAL_INTERVAL: Duration = HOUR;
 pub(super) const FORGOTTEN_AFTER: Duration = DAY.saturating_mul(30);
 const FORGOTTEN_AFTER_DUE_TIMES: usize = 3;
 
+/// A host counts as gone after more than a long weekend, and this many due times.
+pub(super) const GONE_AFTER: Duration = DAY.saturating_mul(4);
+pub(super) const GONE_AFTER_DUE_TIMES: usize = 3;
+
 /// A start is recorded only when it ends, which may be shortly before the next due time. So one
 /// due time without a sighting means nothing.
 const ABSENT_AFTER_DUE_TIMES: usize = 2;
@@ -44,6 +48,12 @@ impl ScheduleState {
     /// Returns whether a host has stopped starting the job.
     pub(crate) fn is_absent(&self, entry: &RosterEntry) -> bool {
         self.has_host_missed(entry, ABSENT_AFTER_DUE_TIMES, self.job.now)
+    }
+
+    /// Returns whether a host that is seen at `seen` had been gone.
+    pub(super) fn was_gone(&self, entry: &RosterEntry, seen: StoreTime) -> bool {
+        seen.since(entry.last_seen()) > GONE_AFTER
+            && self.has_host_missed(entry, GONE_AFTER_DUE_TIMES, seen)
     }
 
     /// Returns the schedules that a host had when it was last seen.

@@ -111,6 +111,14 @@ impl ScheduleState {
     }
 
     fn renewed(&self, known: &RosterEntry, seen: &RosterEntry) -> RosterEntry {
+        // A host that is up only now and then is no standby, however long it has been known.
+        if self.was_gone(known, seen.last_seen()) {
+            return RosterEntry {
+                first_seen: known.first_seen,
+                ..seen.clone()
+            };
+        }
+
         let mut lines = known.lines.clone();
         for mut line in seen.lines.iter().cloned() {
             // A host that goes back to a former schedule has moved the job again.

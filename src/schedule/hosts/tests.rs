@@ -201,6 +201,16 @@ fn lost_standbys_are_reported_after_four_days() {
 }
 
 #[test]
+fn a_host_that_is_up_one_night_a_week_is_no_lost_standby() {
+    let mut fleet = Fleet::default();
+    for day in 1..=30 {
+        let count = if day % 7 == 1 { 2 } else { 1 };
+        fleet.night(day, 2, &THREE[..count]);
+    }
+    fleet.assert_reported(&[]);
+}
+
+#[test]
 fn a_lost_host_is_quiet_if_a_standby_is_left_or_it_was_retired() {
     let mut with_standby = Fleet::after_nights(10, &THREE);
     let mut retired = Fleet::after_nights(10, &THREE[..2]);

@@ -100,6 +100,15 @@ impl Entry {
         self.name.starts_with(name.to_bytes_with_nul())
     }
 
+    pub(crate) fn has_same_name(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+
+    /// Returns a value that is greater for a process that has started later.
+    pub(crate) fn start_order(&self) -> (u64, Pid) {
+        (self.started, self.pid)
+    }
+
     /// Returns whether the process has a handler for a signal from 1 to 31.
     pub(crate) fn has_signal_handler(&self, number: i32) -> bool {
         self.caught_signals & (1 << (number - 1)) != 0

@@ -138,7 +138,7 @@ pub(crate) fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
 }
 
 /// Returns whether a child has ended, and leaves it unreaped.
-pub(super) fn has_ended(child: Pid) -> bool {
+pub(crate) fn has_ended(child: Pid) -> bool {
     matches!(ask(child, Question::Ended), Ok(Some(_)))
 }
 

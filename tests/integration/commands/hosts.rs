@@ -41,6 +41,14 @@ fn a_host_that_only_skips_is_remembered_until_it_is_retired(fleet: &Fleet) {
     fleet.dblock(&format!("hosts {}", names[0])).code(77);
 }
 
+#[test]
+fn a_host_whose_run_fails_with_kept_output_is_remembered() {
+    let fleet = Fleet::embedded();
+    let line = format!("{} --grace 13h --keep-output", due_half_a_day_ago());
+    fleet.cron(&line, "echo why; exit 3").wait().code(3);
+    assert_eq!(listed(&fleet)[0]["jobs"], 1);
+}
+
 /// Starts the entries for this hour on each host.
 fn night(fleet: &Fleet, day: u32, hour: u32, keys: &[&str], hosts: &[&str]) {
     fleet.at(&format!("01-{day:02} {hour:02}:00"));

@@ -57,7 +57,6 @@ fn start(script: &str) -> (Job, Process) {
         path: env::var_os("PATH"),
         inherited: Inherited::now(SigSet::empty()),
         heir_of: None,
-        may_become_setsid: false,
     };
     let job = Job::start(&spec, &[], clock::now() + wait::LIMIT).expect("the job starts");
 

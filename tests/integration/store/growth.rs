@@ -306,7 +306,7 @@ fn long_work_shows_its_progress_only_on_a_terminal() {
     proxy.delay_logins(std::time::Duration::from_secs(1));
 
     for (command, progress) in [
-        ("history --timeline", "read 301 history entries"),
+        ("history --timeline", "301 entries so far"),
         ("gc --keep 1h", "deleted 100 history entries"),
     ] {
         let line = format!("dblock {command} --connect-timeout 20s --url '{url}'");

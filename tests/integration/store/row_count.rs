@@ -38,6 +38,8 @@ impl Site {
         let call = self.store.shell(&format!("exec dblock {words}"));
         call.env("DBLOCK_URL", &self.url)
             .env("XDG_STATE_HOME", self.store.file("state"))
+            // The history has the directory.
+            .cwd(std::path::Path::new("/"))
     }
 
     /// Returns the stored records and the history, without the times and ids that differ anyway.

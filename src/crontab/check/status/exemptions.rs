@@ -12,8 +12,8 @@ use crate::crontab::read::syntax::{AndOr, Pipeline};
 /// These may stop reading early, and not every writer then dies of SIGPIPE.
 const EARLY_READERS: &str = "egrep fgrep grep head zgrep";
 
-/// These fail if there is nothing to clean up.
-const CLEANERS: &str = "killall pkill rm rmdir unlink";
+/// These fail if there is nothing to clean up. `ls` lists the backups to rotate.
+const CLEANERS: &str = "killall ls pkill rm rmdir unlink";
 
 /// Returns the statuses with which a step has not failed.
 pub(super) fn harmless_statuses(steps: &[ShellStep]) -> Vec<i32> {

@@ -96,6 +96,16 @@ fn could_notice_wrappers(tokens: &[ShellToken], steps: &[ShellStep]) -> bool {
     steps.iter().any(notices) || mentions_any(tokens, &["$!", "${!}", "$_", "${_}"])
 }
 
+/// Returns whether a command's failure keeps work from running, as in `cd /srv && report`.
+fn precedes_work(command: &[ShellToken], and_or: &AndOr<'_>) -> bool {
+    let end = span_of(command).end;
+    let pipelines = and_or.pipelines.iter();
+    pipelines
+        .skip_while(|pipeline| span_of(pipeline.tokens).start < end)
+        .take_while(|pipeline| !pipeline.runs_on_failure)
+        .any(|pipeline| has_work(pipeline.tokens))
+}
+
 /// What the commands around a command mean for it.
 #[derive(Clone, Copy, Default)]
 struct Context {
@@ -162,7 +172,9 @@ impl Search<'_> {
         let is_hidden = context.hidden_by.is_some();
         match &command.kind {
             CommandKind::Simple if is_misread(command.tokens) => return None,
-            CommandKind::Simple if is_hidden => self.add_step(command.tokens, script, context),
+            CommandKind::Simple if is_hidden => {
+                self.add_step(command.tokens, and_or, script, context);
+            }
             CommandKind::Group(list) if is_hidden || is_first_work(command, script) => {
                 self.visit_script(script.enter(and_or, list), context)?;
             }
@@ -181,14 +193,16 @@ impl Search<'_> {
         Some(())
     }
 
-    fn add_step(&mut self, command: &[ShellToken], script: Script<'_>, context: Context) {
+    fn add_step(&mut self, command: &[ShellToken], and_or: &AndOr<'_>, script: Script<'_>, context: Context) {
         let steps = parse_steps(command);
-        let Some(work) = steps.iter().find(|step| does_work(step)) else {
+        let work = match &steps[..] {
+            [cd] if cd.is_one_of("cd") && precedes_work(command, and_or) => Some(cd),
+            _ if exemptions::only_cleans_up(command, self.tokens) => None,
+            _ => steps.iter().find(|step| does_work(step)),
+        };
+        let Some(work) = work else {
             return;
         };
-        if exemptions::only_cleans_up(command, self.tokens) {
-            return;
-        }
 
         match self.shell_of(command, script.has_errexit, context) {
             Some(shell) if !context.is_exempt && self.can_wrap(command, context) => {

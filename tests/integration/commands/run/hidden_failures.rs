@@ -133,6 +133,16 @@ fn a_hidden_failure_becomes_the_status_of_the_run() {
 }
 
 #[test]
+fn a_missing_directory_that_keeps_the_work_from_running_counts() {
+    let host = Host::new();
+    for shell in SHELLS {
+        let output = host.run(NIGHTLY, shell, "cd absent && ./dump; echo done");
+        output.fails().says(&["step cd"]);
+    }
+    host.assert_statuses(&["cd . && ./dump; echo done"], 0);
+}
+
+#[test]
 fn harmless_failures_do_not_count() {
     let scripts = [
         "big | sed 1q",
@@ -143,6 +153,7 @@ fn harmless_failures_do_not_count() {
         "grep absent dump | wc -l",
         "([ -e absent ] && dump) | cat",
         "rm absent; dump",
+        "dump >new; ls absent-* 2>/dev/null | tail -n +8 | xargs -r rm",
         "bad | gzip >archive || true",
         "bad || true; dump",
         "bad || dump",
