@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::inhibit::maintenance;
-use super::legacy;
 use super::memory::Causes;
 use super::notification::Alert;
 use crate::health::{
@@ -148,7 +147,7 @@ impl KeyCondition {
     fn without_diagnosis(facts: Facts<'_>) -> Self {
         // A run that has been revoked is about to end without a success.
         let is_stopping = facts.rows.iter().any(|row| row.state == State::Revoked);
-        if is_stopping || legacy::would_report_stuck(facts) {
+        if is_stopping {
             return Self::Undecided;
         }
         if !facts.is_held() || looks_like_undeclared_service(facts) {

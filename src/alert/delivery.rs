@@ -211,7 +211,6 @@ impl Round {
 
         for update in batch {
             self.memory.incidents.note_sent(update);
-            self.memory.note_unserved(&update.key, &update.entry);
             self.record_in_job_records(update, io)?;
         }
         Ok(())

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::condition::KeyCondition;
 use super::flapping::{self, FLAP_WINDOW, STABLE_MIN};
 use super::inhibit::maintenance;
-use super::legacy;
 use super::memory::Causes;
 use super::notification::{Alert, Notification};
 use super::sent::Sent;
@@ -44,7 +43,7 @@ impl Incident<'_> {
         let sent = Sent::from_entry(&self.entry);
         // `handle_restore` omits this, because a restored ledger may have an incident that ended
         // long ago.
-        legacy::keep_critical(sent, &mut new);
+        keep_critical(sent, &mut new);
         self.note_trouble(&mut new);
 
         let was_warning = matches!(
@@ -66,8 +65,12 @@ impl Incident<'_> {
     fn handle_restore(&mut self, mut new: Alert) {
         self.note_trouble(&mut new);
 
-        let is_known = matches!(Sent::from_entry(&self.entry), Sent::Restore(_))
-            || legacy::may_have_sent_restore(&self.entry, &new);
+        // Hosts notice a restore at different times, so one may still excuse what another has already
+        // sent as critical. A warning would then make them take turns.
+        let sent = Sent::from_entry(&self.entry);
+        let has_sent_since = Some(self.entry.sent_at()) >= new.restore_noticed
+            && sent.kind() != Some(DiagnosisKind::Blocked);
+        let is_known = matches!(sent, Sent::Restore(_)) || has_sent_since;
         if self.would_begin_incident() || !is_known {
             self.notify(new);
         } else {
@@ -96,8 +99,7 @@ impl Incident<'_> {
             }
         };
 
-        // Version 0.2.2 would end maintenance at once, even with fake flapping.
-        if is_news && !legacy::overlooks_open_due_time(self.facts) {
+        if is_news {
             self.announce_maintenance(new);
         }
     }
@@ -114,7 +116,7 @@ impl Incident<'_> {
             && !self.is_retired_or_resolved();
         let awaits_success =
             (is_running || is_merely_due) && !self.has_succeeded_since_last_message();
-        if awaits_success || legacy::would_contradict_recovery(sent, self.facts) {
+        if awaits_success {
             return;
         }
 
@@ -156,9 +158,7 @@ impl Incident<'_> {
     /// LATE never counts as another kind, because a job in trouble is late during each retry.
     fn is_other_kind(&self, new: &Alert) -> bool {
         let sent = Sent::from_entry(&self.entry);
-        sent.kind() != Some(new.kind())
-            && new.kind().policy().alerting != Alerting::IfOverdue
-            && !legacy::would_contradict_change(sent, self.facts)
+        sent.kind() != Some(new.kind()) && new.kind().policy().alerting != Alerting::IfOverdue
     }
 
     /// Returns whether a run has succeeded since the last message.
@@ -244,10 +244,8 @@ impl Incident<'_> {
             None => SentAs::Usual,
         };
 
-        let shared_kind = legacy::compatible_kind(kind, self.facts);
-        self.entry.open_incident_as(shared_kind.name(), self.now);
-        self.entry
-            .note_sent(kind.name(), sent_as, self.facts.schedule.is_some());
+        self.entry.open_incident_as(kind.name(), self.now);
+        self.entry.note_sent(sent_as, self.facts.schedule.is_some());
         if !is_maintenance {
             self.entry.note_kind_sent(kind.name());
         }
@@ -304,7 +302,7 @@ impl Incident<'_> {
 
     fn send_recovery(&mut self, from: String) {
         if !matches!(Sent::from_entry(&self.entry), Sent::Maintenance(_)) {
-            // The ledger lacks the kind if version 0.2.1 has sent the beginning.
+            // The entry lacks the kind if it has lost its details, as on a full page.
             self.entry.note_kind_sent(&from);
         }
         self.entry.close_incident();
@@ -339,5 +337,13 @@ impl Incident<'_> {
         if entry.sent_kind_count() == 0 || ended_long_ago || self.is_retired_or_resolved() {
             self.entry.forget_details();
         }
+    }
+}
+
+/// A critical incident never becomes a warning, not even in a reminder.
+fn keep_critical(sent: Sent, alert: &mut Alert) {
+    if alert.diagnosis.is_warning && sent.is_critical() {
+        alert.diagnosis.is_warning = false;
+        alert.severity = AlertSeverity::Critical;
     }
 }

@@ -36,13 +36,8 @@ pub(crate) struct HostMemory {
     pub(super) outage: Option<Outage>,
     successes: BTreeMap<String, SeenSuccess>,
     pub(super) incidents: OpenIncidents,
-    /// Version 0.2.3 does not write this field.
     #[serde(skip_serializing_if = "Lineage::is_empty")]
     lineage: Lineage,
-    /// A copy of each key's [`LedgerEntry::last_unserved_due`], which earlier versions drop from
-    /// the ledger.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    unserved: BTreeMap<String, StoreTime>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     services: BTreeMap<String, SeenService>,
 }
@@ -97,15 +92,6 @@ impl HostMemory {
 
         self.lineage.record_fingerprints(overview);
 
-        for (key, entry) in known {
-            self.note_unserved(key, entry);
-        }
-        self.unserved.retain(|key, _| {
-            overview
-                .schedule_of(&Key::from_store(key.clone()))
-                .is_some()
-        });
-
         let known_restore = self.last_restore();
         self.update_seen_successes(overview, known);
         let has_service_gone_back = self.update_seen_services(overview);
@@ -137,16 +123,6 @@ impl HostMemory {
             self.services.insert(key.to_string(), seen);
         }
         has_gone_back
-    }
-
-    pub(super) fn note_unserved(&mut self, key: &Key, entry: &LedgerEntry) {
-        if let Some(due) = entry.last_unserved_due().max(self.last_unserved_due(key)) {
-            self.unserved.insert(key.to_string(), due);
-        }
-    }
-
-    pub(super) fn last_unserved_due(&self, key: &Key) -> Option<StoreTime> {
-        self.unserved.get(key.as_str()).copied()
     }
 
     /// Returns when the store was last found to have lost a success that still matters.

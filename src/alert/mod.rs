@@ -20,7 +20,6 @@
 //! | a host has an old crontab or two users, or is lost | `hosts.rs` |
 //! | a restore has removed an open incident from the ledger | `forgotten.rs` |
 //! | the store was restored at another address | `lineage.rs` |
-//! | hosts of earlier versions share the recipient | `legacy.rs` |
 //!
 //! `health/` diagnoses a key. Its table in `kind.rs` makes MISMATCH and MISSED warnings, and all
 //! other kinds critical, unless a diagnosis says that it is only a warning.
@@ -34,7 +33,8 @@
 //!   `restarts.rs`, and its words in `views/alert/item.rs`. The stage has to record what was sent,
 //!   through a field of [`KeyUpdate`] that `delivery.rs` writes, or each round sends it again.
 //!
-//! Read the top of `legacy.rs` before a rule records something new. `tests.rs` has examples to copy.
+//! Hosts of the previous release may share the ledger. Never record what they would correct, or the
+//! hosts take turns at sending trouble and recovery. `tests.rs` has examples to copy.
 
 mod condition;
 mod delivery;
@@ -43,7 +43,6 @@ mod forgotten;
 mod hosts;
 mod incident;
 mod inhibit;
-mod legacy;
 mod lineage;
 mod memory;
 mod missed;

@@ -186,7 +186,7 @@ pub(crate) struct KeyUpdate {
     pub last_miss: Option<StoreTime>,
     /// The due time of the last restart that this update sends.
     pub last_restart: Option<HostTime>,
-    /// Whether the job's records lack the state of its block: see `legacy.rs`.
+    /// Whether the job's records lack the state of its block.
     pub has_unnoted_block: bool,
 }
 

@@ -1,8 +1,8 @@
 //! Warns a recipient, once, that a scheduled job was interrupted, and started again for the same due
 //! time. The first interruption uses up no try, so this happens even to a job with only one.
 //!
-//! The recovery comes in the same message as the warning. Earlier versions drop what they do not
-//! know from the ledger, so an incident that was opened there might never be closed.
+//! The recovery comes in the same message as the warning. A restart is over by the time it is
+//! reported, so it opens no incident in the ledger.
 
 use super::notification::{KeyUpdate, Notification};
 use crate::health::{Facts, is_recent};

@@ -156,19 +156,25 @@ fn a_long_run_whose_host_has_died_causes_no_alert_while_a_standby_waits() {
 }
 
 #[test]
-fn no_recovery_is_sent_that_an_earlier_version_would_take_back() {
+fn a_stopped_job_has_not_recovered_while_its_next_run_is_in_progress() {
     let mut recipient = Recipient::default();
     assert_eq!(
         recipient.after(5, "stopped 2h, stopped 1h"),
         "FAILING Warning"
     );
     assert_eq!(recipient.after(5, "stopped 2h, stopped 1h, held 1m"), "");
+}
 
-    let late_loss = "daily, ok 2h, frozen 1h";
-    assert_eq!(recipient.after(5, late_loss), "");
-    let mut recipient = Recipient::default();
-    assert_eq!(recipient.after(5, DIED), "HOST DIED Critical");
-    assert_eq!(recipient.after(5, late_loss), "recovered from HOST DIED");
+#[test]
+fn a_lost_lease_that_is_recorded_after_a_success_does_not_hold_back_the_recovery() {
+    for (trouble, kind) in [(FAILING, "FAILING"), (DIED, "HOST DIED")] {
+        let mut recipient = Recipient::default();
+        assert_eq!(recipient.after(5, trouble), format!("{kind} Critical"));
+        assert_eq!(
+            recipient.after(5, "daily, ok 2h, frozen 1h"),
+            format!("recovered from {kind}")
+        );
+    }
 }
 
 #[test]
@@ -200,20 +206,16 @@ fn a_block_that_loses_its_end_becomes_trouble() {
 }
 
 #[test]
-fn a_slow_run_is_recorded_as_stuck_for_earlier_versions() {
+fn an_incident_that_is_stored_under_another_name_goes_on_as_it_was_sent() {
     const SLOW: &str = "daily, ok 5d, long 4d, ok 3d, ok 2d, held 5h";
-    let mut recipient = Recipient::default();
-    assert_eq!(recipient.after(5, SLOW), "LATE Critical");
-    assert_eq!(recipient.entry.open_incident(), Some("STUCK"));
-    assert_eq!(recipient.after(5, WELL), "recovered from LATE");
-
-    let mut recipient = Recipient::default();
-    recipient.entry.open_incident_as("STUCK", StoreTime::EPOCH);
-    assert_eq!(
-        recipient.after(5, "ok 5d, long 4d, ok 3d, ok 2d, held 5h"),
-        ""
-    );
+    let stored = r#"{"trouble":"STUCK","story":{"told":["LATE"],"heard":"LATE","scheduled":true}}"#;
+    let mut recipient = Recipient {
+        entry: serde_json::from_str(stored).expect("JSON"),
+        ..Recipient::default()
+    };
     assert_eq!(recipient.after(5, SLOW), "");
+    assert_eq!(recipient.after(5, STUCK), "STUCK Critical");
+    assert_eq!(recipient.after(5, WELL), "recovered from STUCK");
 }
 
 #[test]
@@ -271,25 +273,23 @@ fn maintenance_hides_no_dead_host() {
 }
 
 #[test]
-fn earlier_versions_cannot_end_the_alert_for_a_due_time_left_open_by_resolve() {
+fn a_due_time_left_open_by_resolve_is_reported_like_any_other() {
     // It was due six hours ago, and resolved within its grace.
     const OVERDUE: &str = "cron, ok 77h, resolved 350m";
     let mut recipient = Recipient::default();
     assert_eq!(recipient.after(5, OVERDUE), "NOT TRIED Critical");
-    for _ in 0..2 {
-        assert!(!recipient.entry.required_stable_time().is_zero());
-        // This is all that version 0.2.2 does then.
-        recipient.entry.begin_or_keep_stable_time(StoreTime::EPOCH);
-        assert_eq!(recipient.after(5, OVERDUE), "");
-        assert_eq!(recipient.entry.stable_since(), None);
-    }
+
+    // Version 0.2.11 stores this mark for such an incident.
+    let fake_flapping = Duration::from_secs(13 * 3600);
+    recipient.entry.note_flap(fake_flapping, true);
+    assert_eq!(recipient.after(5, OVERDUE), "");
     assert_eq!(
         recipient.after(5, "cron, ok 1h"),
         "recovered from NOT TRIED"
     );
 
     let paused = format!("{OVERDUE}, paused 1h");
-    assert_eq!(Recipient::default().after(5, &paused), "");
+    assert_eq!(Recipient::default().after(5, &paused), "BLOCKED Info");
 }
 
 #[test]
@@ -316,25 +316,6 @@ fn a_late_job_is_critical_although_a_mismatch_has_been_sent() {
     assert_eq!(
         recipient.after(5, "daily, ok 3d, refused 1h"),
         "LATE Critical"
-    );
-}
-
-#[test]
-fn an_earlier_version_that_calls_a_rescheduled_job_not_tried_is_not_contradicted() {
-    const FAILED: &str = "cron, ok 29h, failed 5h";
-    let rescheduled = format!("{FAILED}, rescheduled 10m");
-    let after_not_tried = |events: &str| {
-        let mut recipient = Recipient::default();
-        recipient
-            .entry
-            .open_incident_as("NOT TRIED", StoreTime::EPOCH);
-        recipient.after(5, events)
-    };
-    assert_eq!(after_not_tried(FAILED), "FAILING Critical");
-    assert_eq!(after_not_tried(&rescheduled), "");
-    assert_eq!(
-        Recipient::default().after(5, &rescheduled),
-        "FAILING Critical"
     );
 }
 

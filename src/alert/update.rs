@@ -8,7 +8,7 @@ use super::incident::Incident;
 use super::memory::{Causes, HostMemory};
 use super::missed::NewGap;
 use super::notification::{KeyUpdate, Notification};
-use super::{hosts, legacy, restarts, unserved};
+use super::{hosts, restarts, unserved};
 use crate::health::{AlertSeverity, Facts, Overview, mismatch};
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
@@ -39,13 +39,7 @@ pub(super) fn updates_for(
     for key in keys.into_iter().filter(|key| is_job_key(key)) {
         let facts = overview.facts(key);
         let stored = known.get(key).cloned().unwrap_or_default();
-        let mut before = memory.incidents.reopen_if_forgotten(facts, stored);
-        // A host of version 0.2.4 drops this time from the ledger, and the warning would be sent again.
-        before.set_last_unserved_due(
-            before
-                .last_unserved_due()
-                .max(memory.last_unserved_due(key)),
-        );
+        let before = memory.incidents.reopen_if_forgotten(facts, stored);
 
         let causes = memory.causes(facts, &before);
         let mut update = advance_incident(overview, key, &before, causes, now);
@@ -100,7 +94,6 @@ pub(super) fn advance_incident(
         entry: before.clone(),
         notifications: Vec::new(),
     };
-    // Fake flapping is meant only for version 0.2.2: see below. Here it would delay the recovery.
     incident.entry.undo_keep_open_for_old_versions();
     // Forget an old incident before new trouble is compared with it. If a job has recovered at 02:00,
     // and the first round after 14:00 finds it failing, that is a new incident and not flapping.
@@ -118,13 +111,6 @@ pub(super) fn advance_incident(
     // Its details then go with the write that records the recovery, and not a round later.
     incident.forget_if_finished();
 
-    // Say `resolve` at 02:10 has left the due time 02:00 open, and this host sends NOT TRIED after the
-    // grace. A host of version 0.2.2 sees a success at 02:10, and would answer with a recovery. It holds
-    // that back if the job seems to be flapping.
-    if legacy::overlooks_open_due_time(incident.facts) {
-        incident.entry.keep_open_for_old_versions();
-    }
-
     let begun_or_ended = incident
         .notifications
         .iter()
@@ -141,7 +127,7 @@ pub(super) fn advance_incident(
         entry: incident.entry.without_stale_time(),
         last_miss,
         last_restart: None,
-        has_unnoted_block: legacy::has_unnoted_block(incident.facts),
+        has_unnoted_block: incident.facts.has_unnoted_block(),
         notifications: incident.notifications,
     }
 }

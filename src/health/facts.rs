@@ -38,31 +38,19 @@ impl<'a> Facts<'a> {
             .or_else(|| self.schedule?.job.records.last_duration())
     }
 
-    /// Returns the oldest run in progress, if it has taken much longer than usual. "Usual" is
-    /// computed as in earlier versions: 0.2.1 reports any such run as STUCK.
-    pub(crate) fn slow_run(&self) -> Option<&Holder> {
-        let usual = self.past.earlier_view.usual;
-        self.run_much_longer_than(usual.or_else(|| self.schedule?.job.records.last_duration()))
-    }
-
-    /// Returns a slow run, unless a recent success took about as long, the earlier runs were short
-    /// only because they were stopped, or the run has its own `--timeout`.
+    /// Returns the oldest run in progress if it has taken much longer than usual, unless a recent
+    /// success took about as long, or the run has its own `--timeout`.
     pub(crate) fn stuck_run(&self) -> Option<&Holder> {
-        let run = self
-            .slow_run()
-            .and(self.run_much_longer_than(self.usual_duration()))?;
-        is_too_long(run, self.longest_success()).then_some(run)
-    }
-
-    fn run_much_longer_than(&self, usual: Option<Duration>) -> Option<&Holder> {
         if self.service.is_some() {
             return None;
         }
 
         let run = self.oldest_row(Holder::is_running)?;
+        let usual = self.usual_duration();
         // Without a schedule or earlier runs, it may be a service that never ends.
         let has_to_end = usual.is_some() || self.is_overdue();
-        (has_to_end && !is_usual_duration(run.held, usual)).then_some(run)
+        let is_slow = has_to_end && !is_usual_duration(run.held, usual);
+        (is_slow && is_too_long(run, self.longest_success())).then_some(run)
     }
 
     /// Returns the length of the longest recent success.
@@ -140,7 +128,7 @@ impl<'a> Facts<'a> {
 
     /// Returns whether a job with a confirmed mismatch is idle and has missed two due times, grace
     /// included. The mismatch alone could explain one missed due time.
-    pub(crate) fn has_stopped_with_mismatch(&self) -> bool {
+    pub(super) fn has_stopped_with_mismatch(&self) -> bool {
         let Some(job) = self.schedule.map(|state| &state.job) else {
             return false;
         };
@@ -177,10 +165,14 @@ impl<'a> Facts<'a> {
         Some(shown_command(&command))
     }
 
-    /// Returns a host that has lately run the job with a dblock that would refuse `--grace`.
-    pub(super) fn host_without_grace_support(&self) -> Option<&str> {
-        let in_history = self.past.old_host.as_deref();
-        in_history.or_else(|| self.schedule?.old_host.as_deref())
+    /// Returns whether the key's block differs from what its records say. The `block` and `unblock` of
+    /// earlier versions leave no trace there.
+    pub(crate) fn has_unnoted_block(&self) -> bool {
+        self.schedule
+            .is_some_and(|state| state.has_unnoted_block(self.rows))
+            || self
+                .service
+                .is_some_and(|service| service.has_unnoted_block(self.rows))
     }
 
     /// Returns the row that has been held longest, among those that pass a test.

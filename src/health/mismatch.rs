@@ -10,49 +10,6 @@ use crate::records::variants::Suspicion;
 use crate::schedule::{Mismatch, Remarks, ScheduledStart, SkipReason, Warning};
 use crate::system::moment::HostTime;
 
-/// What to do about a mismatch.
-struct MismatchStep {
-    text: String,
-    suggests_grace: bool,
-}
-
-impl MismatchStep {
-    fn without_grace(text: impl Into<String>) -> Self {
-        Self {
-            text: text.into(),
-            suggests_grace: false,
-        }
-    }
-}
-
-/// Returns the problem and the next step. `old_host` is a host whose dblock is too old for `--grace`.
-pub(super) fn describe(
-    mismatch: &Mismatch,
-    old_host: Option<&str>,
-    now: HostTime,
-) -> (String, String) {
-    let (problem, step) = problem_and_step(mismatch, now);
-    if step.suggests_grace {
-        (problem, with_upgrade_note(step.text, old_host))
-    } else {
-        (problem, step.text)
-    }
-}
-
-/// Adds "upgrade dblock first" to the advice to use `--grace`. An old dblock rejects that option,
-/// so the job would stop running on `old_host`.
-pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> String {
-    match old_host {
-        Some(host) => {
-            format!(
-                "{advice} (upgrade dblock on {host} first, because the version there does not \
-                support --grace)"
-            )
-        }
-        None => advice,
-    }
-}
-
 /// Describes two commands that may be one job or two, and says what to do in each case.
 pub(crate) fn describe_suspicion(suspicion: &Suspicion) -> (String, String) {
     let [one, other] = describe_jobs(&suspicion.jobs);
@@ -72,7 +29,8 @@ pub(crate) fn describe_suspicion(suspicion: &Suspicion) -> (String, String) {
     (problem, step.to_owned())
 }
 
-fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep) {
+/// Returns the problem and the next step.
+pub(super) fn describe(mismatch: &Mismatch, now: HostTime) -> (String, String) {
     match mismatch {
         Mismatch::Starts {
             starts,
@@ -98,7 +56,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 "two different jobs use this key: {ran} ran, but {dropped} did \
                 not"
             );
-            (problem, MismatchStep::without_grace(step))
+            (problem, step)
         }
         Mismatch::Clock { host, skew } => {
             let difference = format_duration(millis(skew.saturating_abs()));
@@ -108,7 +66,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 "synchronize the clock on {host}; to compare it with the store's clock, run \
                  'dblock doctor' on that host"
             );
-            (problem, MismatchStep::without_grace(step))
+            (problem, step)
         }
         Mismatch::Hosts {
             runs,
@@ -120,22 +78,18 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, MismatchStep
                 .collect::<Vec<_>>()
                 .join(", ");
             let (what, step) = if *have_same_fields {
-                let step = MismatchStep::without_grace(
-                    "set the same time zone on all hosts, or in all of their crontabs",
-                );
+                let step = "set the same time zone on all hosts, or in all of their crontabs";
                 ("time zone", step)
             } else {
-                let step = MismatchStep::without_grace(
-                    "update the crontab on the host that has the old time; to run the job at both \
-                     times, list both schedules in --every, separated by ';'",
-                );
+                let step = "update the crontab on the host that has the old time; to run the job at both \
+                     times, list both schedules in --every, separated by ';'";
                 ("schedule", step)
             };
             let problem = format!(
                 "the hosts disagree about the {what}, so each of them runs the job: \
                  {hosts_and_times}"
             );
-            (problem, step)
+            (problem, step.to_owned())
         }
     }
 }
@@ -148,16 +102,10 @@ fn list_times(moments: &[HostTime], now: HostTime) -> String {
         .join(", ")
 }
 
-fn advice_for_start_times(
-    delay: Option<Duration>,
-    are_late: bool,
-    offset: Option<i32>,
-) -> MismatchStep {
+fn advice_for_start_times(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> String {
     let Some(delay) = delay else {
-        return MismatchStep::without_grace(
-            "either make --every match the scheduler, or start the job at the same times on all \
-             hosts and put those times in --every as a cron expression",
-        );
+        return "either make --every match the scheduler, or start the job at the same times on all \
+             hosts and put those times in --every as a cron expression".to_owned();
     };
 
     let mut steps = Vec::new();
@@ -181,10 +129,7 @@ fn advice_for_start_times(
         ));
     }
 
-    MismatchStep {
-        text: steps.join("; or "),
-        suggests_grace: may_be_late,
-    }
+    steps.join("; or ")
 }
 
 /// Returns the message for a start that did not run the job, if `remarks` has a warning.
@@ -197,7 +142,7 @@ pub(crate) fn dropped_start_warning(
     now: HostTime,
 ) -> Option<String> {
     let (problem, step) = match remarks.warning.as_ref()? {
-        Warning::Mismatch(mismatch) => describe(mismatch, remarks.old_host.as_deref(), now),
+        Warning::Mismatch(mismatch) => describe(mismatch, now),
         Warning::Suspicion(suspected) => {
             let (problem, step) = describe_suspicion(suspected);
             return Some(format!(
@@ -257,36 +202,5 @@ fn suggested_grace(delay: Duration) -> String {
     match delay.as_secs() * 11 / 10 {
         seconds @ ..3600 => format!("{}m", seconds.div_ceil(60)),
         seconds => format!("{}h", seconds.div_ceil(3600)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_step_with_grace_asks_for_an_upgrade() {
-        let late_by = |seconds: Option<u64>| Mismatch::Starts {
-            starts: Vec::new(),
-            delay: seconds.map(Duration::from_secs),
-            are_late: true,
-            offset: None,
-        };
-        let hosts = |have_same_fields| Mismatch::Hosts {
-            runs: Vec::new(),
-            have_same_fields,
-        };
-
-        for (mismatch, suggests_grace) in [
-            (late_by(None), false),
-            (late_by(Some(10)), false),
-            (late_by(Some(600)), true),
-            (hosts(true), false),
-            (hosts(false), false),
-        ] {
-            let (_, step) = describe(&mismatch, Some("web1"), HostTime::from_unix_millis(0));
-            assert_eq!(step.contains("add --grace"), suggests_grace, "{step}");
-            assert_eq!(step.contains("on web1 first"), suggests_grace, "{step}");
-        }
     }
 }

@@ -64,30 +64,6 @@ pub(crate) struct Past {
     pub refused_at: Option<StoreTime>,
     /// Whether a run used a slot other than the first.
     pub has_slots: bool,
-    /// A host whose last run was by a dblock that would refuse `--grace`.
-    pub old_host: Option<String>,
-    pub earlier_view: LegacyView,
-}
-
-/// What versions before 0.2.3 conclude from the same history. An alert must not report a recovery if
-/// a host with such a version would then report the trouble again.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LegacyView {
-    /// The usual duration of a run. Earlier versions include runs that were stopped.
-    pub usual: Option<Duration>,
-    /// Whether the last run failed. Earlier versions treat a lost lease as the last run if the loss
-    /// was recorded after a later run's success.
-    pub has_failed: bool,
-}
-
-impl LegacyView {
-    fn from_history(entries: &[Entry], successes: &[Entry]) -> Self {
-        let last_run = entries.iter().rfind(|entry| entry.kind == Kind::Run);
-        Self {
-            usual: median_duration(successes.iter()),
-            has_failed: last_run.is_some_and(|run| is_superseded_by_success(run, successes)),
-        }
-    }
 }
 
 impl Past {
@@ -113,11 +89,6 @@ impl Past {
         last_loss: None,
         refused_at: None,
         has_slots: false,
-        old_host: None,
-        earlier_view: LegacyView {
-            usual: None,
-            has_failed: false,
-        },
     };
 
     /// Returns whether `dblock retire` has closed the key's failures, and no job has run since.
@@ -201,8 +172,6 @@ impl Past {
             last_loss: last_loss(entries),
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
-            old_host: host_without_grace_support(entries),
-            earlier_view: LegacyView::from_history(entries, successes),
         }
     }
 }
@@ -248,19 +217,6 @@ fn median_duration<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration
 
     lengths.sort_unstable();
     Some(lengths[lengths.len() / 2])
-}
-
-fn host_without_grace_support(entries: &[Entry]) -> Option<String> {
-    let mut upgraded = Vec::new();
-    for entry in entries.iter().rev() {
-        let host = &entry.claimant.host;
-        if !entry.grant.owner.predates_grace_option() {
-            upgraded.push(host);
-        } else if !upgraded.contains(&host) {
-            return Some(host.clone());
-        }
-    }
-    None
 }
 
 fn working_directory(context: &RunContext) -> Option<String> {

@@ -129,8 +129,8 @@ impl Owner {
         Some(uuid::Uuid::try_parse(&self.0).ok()?.into_bytes())
     }
 
-    /// Returns whether the dblock that made the id would refuse `--grace`.
-    pub(crate) fn predates_grace_option(&self) -> bool {
+    /// Returns whether the dblock that made the id is older than the journal, which therefore lacks its runs.
+    pub(crate) fn predates_journal(&self) -> bool {
         self.dblock_version()
             .is_none_or(|version| version < [0, 2, 1])
     }

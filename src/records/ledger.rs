@@ -17,8 +17,8 @@ const PAGE_OVERHEAD: usize = 110;
 /// The characters that an entry may use beside its key: at most 135 without its details.
 const ENTRY_OVERHEAD: usize = 285;
 
-/// The stable time that marks [fake flapping](LedgerEntry::keep_open_for_old_versions). A job that really flaps never
-/// needs more than 12 hours.
+/// The stable time with which versions up to 0.2.11 mark an incident that has to stay open. A job that
+/// really flaps never needs more than 12 hours.
 const FAKE_FLAPPING_MILLIS: u64 = 13 * 3_600_000;
 
 /// What the recipient knows about a key. Kinds of trouble are names, because a later version may have more.
@@ -30,31 +30,28 @@ pub(crate) struct LedgerEntry {
     at: StoreTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     missed: Option<(StoreTime, u64)>,
-    /// Version 0.2.4 drops it from each page that it writes, so each host also keeps a copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     unserved: Option<StoreTime>,
     #[serde(rename = "story", skip_serializing_if = "is_default")]
     details: Details,
 }
 
-/// The details of the open incident, or of a recent one. Version 0.2.1 drops them from each page
-/// that it writes, so a recipient shared with a 0.2.1 host gets at least what that version sends.
+/// The details of the open incident, or of a recent one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 struct Details {
     #[serde(rename = "told", skip_serializing_if = "is_default")]
     kinds_sent: Vec<String>,
-    /// The kind that was last sent, if [`LedgerEntry::trouble`] has another name.
+    /// The kind that was last sent, if [`LedgerEntry::trouble`] has another name. Only versions up
+    /// to 0.2.11 store such a name.
     #[serde(rename = "heard", skip_serializing_if = "is_default")]
     last_kind: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
     unconfirmed: Option<String>,
     #[serde(rename = "returned", skip_serializing_if = "is_default")]
     has_repeated_a_kind: bool,
-    /// Version 0.2.2 keeps this field, and takes a warning for maintenance too.
     #[serde(rename = "planned", skip_serializing_if = "is_default")]
     is_downgraded: bool,
-    /// Earlier versions take a restore for the usual trouble, and so do not send it again.
     #[serde(rename = "restored", skip_serializing_if = "is_default")]
     restore_noticed: Option<StoreTime>,
     #[serde(rename = "scheduled", skip_serializing_if = "is_default")]
@@ -78,7 +75,7 @@ pub(crate) enum SentAs {
 
 /// The accessors of an entry.
 impl LedgerEntry {
-    /// Returns the kind of the open incident, under the name that version 0.2.1 gives it.
+    /// Returns the kind of the open incident as it is stored.
     pub(crate) fn open_incident(&self) -> Option<&str> {
         self.trouble.as_deref()
     }
@@ -158,12 +155,8 @@ impl LedgerEntry {
     }
 
     /// Notes how the incident that [`Self::open_incident_as`] has recorded was sent.
-    pub(crate) fn note_sent(&mut self, kind: &str, sent_as: SentAs, has_schedule: bool) {
-        self.details.last_kind = if self.open_incident() == Some(kind) {
-            None
-        } else {
-            Some(kind.to_owned())
-        };
+    pub(crate) fn note_sent(&mut self, sent_as: SentAs, has_schedule: bool) {
+        self.details.last_kind = None;
         self.details.unconfirmed = None;
         self.details.had_schedule = has_schedule;
         self.details.is_downgraded = sent_as == SentAs::Downgraded;
@@ -208,15 +201,7 @@ impl LedgerEntry {
         details.had_schedule |= has_schedule;
     }
 
-    /// Keeps a version that sees no trouble from ending the open incident. That version then treats
-    /// the job as flapping, and waits for it to be stable. A job that really flaps needs no change.
-    pub(crate) fn keep_open_for_old_versions(&mut self) {
-        if self.trouble.is_some() && self.details.stable_millis_needed == 0 {
-            self.details.stable_millis_needed = FAKE_FLAPPING_MILLIS;
-        }
-    }
-
-    /// Undoes [`Self::keep_open_for_old_versions`], and drops the stable time that such a version has begun.
+    /// Removes the mark of [`FAKE_FLAPPING_MILLIS`], which would delay the recovery.
     pub(crate) fn undo_keep_open_for_old_versions(&mut self) {
         if self.details.stable_millis_needed == FAKE_FLAPPING_MILLIS {
             self.details.stable_millis_needed = 0;
@@ -285,8 +270,8 @@ impl LedgerPage {
         codec::encode(&key).chars().count() + ENTRY_OVERHEAD
     }
 
-    /// Makes this the next revision, and drops details until it fits into a row. Version 0.2.1
-    /// leaves no room for them.
+    /// Makes this the next revision, and drops details until it fits into a row. A page stored
+    /// by version 0.2.1 has no room for them.
     fn bump_revision_and_fit(&mut self) {
         self.revision = self.revision.saturating_add(1);
 
@@ -620,11 +605,9 @@ mod tests {
     }
 
     #[test]
-    fn fake_flapping_is_stored_in_fields_that_earlier_versions_read() {
-        let mut entry = failing(day(1));
-        entry.keep_open_for_old_versions();
+    fn stored_fake_flapping_is_removed() {
         let text = r#"{"trouble":"FAILING","at":86400000,"story":{"needed":46800000}}"#;
-        assert_eq!(codec::encode(&entry), text);
+        let mut entry: LedgerEntry = codec::decode(text);
         entry.begin_or_keep_stable_time(day(2));
         entry.undo_keep_open_for_old_versions();
         assert_eq!(entry, failing(day(1)));

@@ -135,12 +135,6 @@ impl ScheduleRow {
         self.0.grant.token
     }
 
-    /// Returns the host of the last success, if its dblock is too old to know `--grace`.
-    pub(crate) fn host_without_grace_support(&self) -> Option<&str> {
-        let host = self.last_success_host()?;
-        self.0.grant.owner.predates_grace_option().then_some(host)
-    }
-
     /// Returns the version of the dblock that had the last success, if there has been one.
     pub(crate) fn last_success_version(&self) -> Option<[u8; 3]> {
         if self.last_success_host().is_none() || self.is_resolved() {

@@ -123,7 +123,6 @@ impl ScheduleState {
             && !start.trigger.is_manual()
             && self.claim_abandoned_run_report(&start, &holders);
 
-        remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
             start,
             holders,

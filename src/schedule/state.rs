@@ -20,8 +20,6 @@ pub struct ScheduleState {
     pub(super) coverage: Coverage,
     /// What only the advice reads.
     pub(super) evidence: Evidence,
-    /// The host of the last success, if it would refuse `--grace`.
-    pub(crate) old_host: Option<String>,
     pub(super) roster: Roster,
     /// The version of dblock on the host of the last success.
     pub(crate) success_version: Option<[u8; 3]>,
@@ -79,7 +77,6 @@ impl ScheduleState {
             job,
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
-            old_host: row.host_without_grace_support().map(str::to_owned),
             fingerprint: row.fingerprint(),
             answer: None,
         };

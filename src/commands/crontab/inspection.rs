@@ -12,7 +12,6 @@ use super::as_cron::run_as_cron;
 use super::declare;
 use super::machine::{Account, Machine};
 use crate::commands::exits::problem_of;
-use crate::commands::listing::{RowFilter, for_each_row};
 use crate::commands::session::Session;
 use crate::commands::trial;
 use crate::config::{self, ConfigError, NO_STORE};
@@ -20,7 +19,7 @@ use crate::crontab::{
     CronHost as _, ExpectedJob, KeyDoubt, Launch, StoreSetting, StoredJob, StoredJobs,
 };
 use crate::job::child;
-use crate::lock::{Grant, Key, Owner, Query, Token};
+use crate::lock::{Grant, Key, Owner, Token};
 use crate::output::Console;
 use crate::problem::{Advice, problem};
 use crate::records::Conversion;
@@ -32,9 +31,6 @@ use crate::system::guides::guide;
 
 /// The first version that has all options of a converted line, and understands a declaration.
 const OLDEST_USABLE_VERSION: [u8; 3] = [0, 2, 1];
-
-/// How many runs are read to find the versions of the other hosts.
-const RUNS_TO_READ: u32 = 1000;
 
 /// The end of each message that says that cron does not pass variables on. dblock cannot tell which
 /// program will run a crontab.
@@ -89,8 +85,6 @@ struct Findings {
     store: String,
     is_lock_file: bool,
     known: Vec<StoredJob>,
-    /// The hosts whose last run used a dblock older than [`OLDEST_USABLE_VERSION`].
-    old_hosts: Vec<String>,
     /// The keys with no `keep-output` in the settings. Empty unless the store can keep output.
     open_to_kept_output: BTreeSet<String>,
     has_preference: bool,
@@ -146,13 +140,6 @@ impl Stores<'_> {
                 .extend(declare::removed_job_remarks(&stored, &open_doubts));
             inspection.has_preference |= findings.has_preference;
             inspection.add_conversions(findings.conversions);
-            if !findings.old_hosts.is_empty() {
-                inspection.remarks.insert(format!(
-                    "this store is used by dblock version 0.2.0 or older on {}; those versions \
-                     show a declared job as failed until it has run",
-                    findings.old_hosts.join(", ")
-                ));
-            }
         }
 
         for job in jobs.iter().filter(|job| job.launch.is_none()) {
@@ -367,7 +354,6 @@ fn examine_store(
         store: store_identity,
         is_lock_file,
         known: declare::stored_jobs(session, declarer)?,
-        old_hosts: hosts_with_old_version(session)?,
         open_to_kept_output,
         has_preference,
         conversions,
@@ -456,30 +442,4 @@ fn is_recent_enough(version: &str) -> bool {
         .map_while(|number| number.parse().ok())
         .collect();
     numbers >= OLDEST_USABLE_VERSION.to_vec()
-}
-
-fn hosts_with_old_version(session: &mut Session) -> Result<Vec<String>, Error> {
-    let recent = Query {
-        limit: RUNS_TO_READ,
-        ..Query::default()
-    };
-
-    let mut is_old_by_host = BTreeMap::new();
-    // A store without a history has only the rows that runs leave behind.
-    for_each_row(session, &RowFilter::default(), |row| {
-        is_old_by_host.insert(row.claimant.host, is_from_old_version(&row.grant));
-    })?;
-    for entry in session.ask_if_permitted(|store| store.history(&recent))? {
-        is_old_by_host.insert(entry.claimant.host, is_from_old_version(&entry.grant));
-    }
-
-    is_old_by_host.retain(|_, is_old| *is_old);
-    Ok(is_old_by_host.into_keys().collect())
-}
-
-fn is_from_old_version(grant: &Grant) -> bool {
-    grant
-        .owner
-        .dblock_version()
-        .is_some_and(|version| version < OLDEST_USABLE_VERSION)
 }

@@ -230,8 +230,7 @@ fn diagnose_occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
 }
 
 fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
-    let (headline, step) =
-        mismatch::describe(mismatch, facts.host_without_grace_support(), facts.now);
+    let (headline, step) = mismatch::describe(mismatch, facts.now);
     Diagnosis::new(DiagnosisKind::Mismatch, &headline, &step)
 }
 
@@ -264,11 +263,7 @@ fn diagnose_not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     let mut diagnosis = Diagnosis::new(DiagnosisKind::NotTried, &headline, &step);
 
     if schedule.advice().was_started_late() {
-        let advice = "if the job always starts late, add --grace".to_owned();
-        diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(
-            advice,
-            facts.host_without_grace_support(),
-        ));
+        diagnosis = diagnosis.with_effect("if the job always starts late, add --grace");
     }
     if let Some(run) = suggestions::untried_job_follow_up(facts) {
         diagnosis = diagnosis.with_follow_up(run);

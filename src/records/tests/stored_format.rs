@@ -429,16 +429,15 @@ fn page_of_a_ledger() {
 #[test]
 fn page_of_a_ledger_with_incident_details() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"STUCK","at":1,"story":{"told":["FAILING","LATE"],"heard":"LATE","unconfirmed":"LATE","returned":true,"planned":true,"scheduled":true,"calm":2,"needed":3}}}}"#;
-    let mut told = LedgerEntry::default();
-    told.open_incident_as("STUCK", time(1));
-    told.note_sent("LATE", SentAs::Downgraded, true);
-    told.note_kind_sent("FAILING");
-    told.note_kind_sent("LATE");
-    told.note_repeated_kind();
-    told.set_unconfirmed_kind(Some("LATE".into()));
-    told.note_flap(Duration::from_millis(3), true);
-    told.begin_or_keep_stable_time(time(2));
     let page = row(1000, [text, "", "", ""]);
+    let told = Ledger::read(&[Rows::from([page.clone()])]).entries()[&key()].clone();
+    assert_eq!(told.open_incident(), Some("STUCK"));
+    assert_eq!(told.last_sent(), Some(("LATE", SentAs::Downgraded)));
+    assert_eq!(told.unconfirmed_kind(), Some("LATE"));
+    assert!(told.has_sent("FAILING") && told.has_repeated_a_kind() && told.had_schedule());
+    assert_eq!(told.stable_since(), Some(time(2)));
+    assert_eq!(told.required_stable_time(), Duration::from_millis(3));
+
     let (mut ledger, mut written) = (Ledger::default(), Rows::new());
     ledger.update([(&key(), &told)]);
     assert_eq!(Ledger::read(&[Rows::from([page.clone()])]), ledger);

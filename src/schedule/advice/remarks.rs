@@ -15,8 +15,6 @@ pub(crate) struct Remarks {
     pub reports_last_try: bool,
     /// Whether another invocation has reported the block or the hung run that turns this one away.
     pub is_obstacle_reported: bool,
-    /// A host that runs this key with a dblock too old for `--grace`.
-    pub old_host: Option<String>,
 }
 
 impl Remarks {

@@ -21,7 +21,7 @@ impl ScheduledJob {
     pub(crate) fn is_later_run_of_other_command(&self, entry: &Entry) -> bool {
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
         let may_be_job =
-            entry.grant.owner.predates_grace_option() || self.is_own_command(&entry.claimant);
+            entry.grant.owner.predates_journal() || self.is_own_command(&entry.claimant);
         if may_be_job || entry.is_by_operator() {
             return false;
         }

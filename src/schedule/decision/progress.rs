@@ -21,7 +21,7 @@ impl ScheduledJob {
         // A run records its beginning only after the grant, and not at all without `--every`.
         let has_command_of = |job: &JobIdentity| job.is_command_of(&row.claimant);
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
-        let may_be_job = row.grant.owner.predates_grace_option()
+        let may_be_job = row.grant.owner.predates_journal()
             || last_run.is_some_and(|run| run.token == row.grant.token || has_command_of(&run.job))
             || start.is_some_and(|start| has_command_of(&start.identity.job));
         row.kind == Kind::Run && !row.is_shared() && may_be_job

@@ -1,6 +1,6 @@
 //! How many messages a week costs. The six rules allow any number of true ones, but a person does not.
 
-use super::scenario::{AlertLine, Event, Job, Scenario, Version};
+use super::scenario::{AlertLine, Event, Job, Scenario};
 use super::scheduler::{DAY, HOUR, MINUTE, SECOND};
 use super::{oracle, player};
 
@@ -25,7 +25,7 @@ fn messages(job: Job, events: Vec<(i64, Event)>) -> usize {
         begin: MONDAY - job.period * 5 / 2,
         end: MONDAY + WEEK + DAY,
         zone: "UTC".to_owned(),
-        hosts: vec![Version::Current],
+        hosts: 1,
         jobs: vec![job],
         is_script: false,
         alert: AlertLine::AfterJobs,

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::log::{Log, Run, SimulatedRunState, Start, Starter};
-use super::scenario::{Event, Scenario, Version, host_name};
+use super::scenario::{Event, Scenario, host_name};
 use super::scheduler::DAY;
-use super::script::{Fact, Host, Job, JobBehaviour, JobEnd, Script, Step, TTL};
+use super::script::{Fact, Job, JobBehaviour, JobEnd, Script, Step, TTL};
 use super::{player, swarm};
 use crate::simulation::setting;
 
@@ -38,7 +38,6 @@ fn write_scripts_for_real_hosts() {
 /// Returns why a scenario is not replayed. It is asked before the scenario is played.
 fn obstacle(scenario: &Scenario) -> Option<&'static str> {
     let has_event = |test: fn(&Event) -> bool| scenario.events.iter().any(|(_, it)| test(it));
-    let has_old_host = scenario.hosts.iter().any(|it| *it != Version::Current);
     if scenario.end - scenario.begin < 3 * DAY {
         Some("they last less than three days")
     } else if !scenario.has_history {
@@ -47,22 +46,12 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
         Some("they count writes to lose a reply, and SQL needs other writes")
     } else if has_event(|it| matches!(it, Event::LockedOut { .. } | Event::BrokenRelease { .. })) {
         Some("one of their hosts is sick, and real hosts share their route and their jobs")
-    } else if has_old_host && setting("OLD_HOSTS", 0) == 0 {
-        Some("they have an older host, and tests/compat has not built its program")
     } else {
         None
     }
 }
 
 fn script(scenario: &Scenario, log: &Log) -> Script {
-    let host = |(number, version): (usize, &Version)| Host {
-        name: host_name(number),
-        release: match version {
-            Version::Current => None,
-            Version::V0_2_3 => Some("31c9890".to_owned()),
-            Version::V0_2_2 => Some("0bf6ab7".to_owned()),
-        },
-    };
     let mut steps = vec![(scenario.begin, Step::Zone(scenario.zone.clone()))];
     steps.extend(log.steps.iter().cloned());
     let of_starts = log.starts.iter().map(|it| (it.life.end, it.host));
@@ -74,7 +63,7 @@ fn script(scenario: &Scenario, log: &Log) -> Script {
     let dues = log.dues.iter().filter(|due| due.job == 0);
     let mut script = Script {
         seed: scenario.seed,
-        hosts: scenario.hosts.iter().enumerate().map(host).collect(),
+        hosts: (0..scenario.hosts).map(host_name).collect(),
         jobs: BTreeMap::new(),
         dues: dues.map(|due| due.at).collect(),
         steps,

@@ -14,7 +14,7 @@ pub(super) struct Scenario {
     pub begin: i64,
     pub end: i64,
     pub zone: String,
-    pub hosts: Vec<Version>,
+    pub hosts: usize,
     /// Every host has the same lines.
     pub jobs: Vec<Job>,
     /// Whether the jobs are the steps of one script, each started when the one before has exited.
@@ -26,14 +26,6 @@ pub(super) struct Scenario {
     pub follows_advice: bool,
     /// In the order of time.
     pub events: Vec<(i64, Event)>,
-}
-
-/// An earlier version is today's program without the records and files that came after it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Version {
-    Current,
-    V0_2_3,
-    V0_2_2,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

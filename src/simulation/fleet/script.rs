@@ -14,7 +14,8 @@ pub(super) const TTL: i64 = 900_000;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Script {
     pub seed: u64,
-    pub hosts: Vec<Host>,
+    /// Their names.
+    pub hosts: Vec<String>,
     pub jobs: BTreeMap<String, Job>,
     /// The due times of the first job, in order.
     pub dues: Vec<i64>,
@@ -23,13 +24,6 @@ pub(super) struct Script {
     pub end: i64,
     /// What happened in the simulation, by due time.
     pub facts: Vec<(i64, Fact)>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Host {
-    pub name: String,
-    /// The commit of its release, unless it has today's program.
-    pub release: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

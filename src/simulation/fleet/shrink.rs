@@ -1,6 +1,6 @@
 //! Takes from a failing scenario all that the failure does not need.
 
-use super::scenario::{AlertLine, Event, Job, Scenario, Version};
+use super::scenario::{AlertLine, Event, Job, Scenario};
 use super::scheduler::SECOND;
 
 /// Returns a scenario that still `fails`, and no longer does after any one simplification.
@@ -18,7 +18,6 @@ const OF_FLEET: &[fn(&mut Scenario)] = &[
     |it| it.has_history = true,
     |it| it.alert = AlertLine::AfterJobs,
     |it| it.zone = "UTC".to_owned(),
-    |it| it.hosts.fill(Version::Current),
     remove_last_job,
     remove_last_host,
 ];
@@ -63,9 +62,9 @@ fn remove_last_job(scenario: &mut Scenario) {
 }
 
 fn remove_last_host(scenario: &mut Scenario) {
-    let count = scenario.hosts.len();
+    let count = scenario.hosts;
     if count > 1 {
-        scenario.hosts.pop();
+        scenario.hosts -= 1;
         for (_, event) in &mut scenario.events {
             if let Event::WrongClock { host, .. } = event {
                 *host = count - 2;

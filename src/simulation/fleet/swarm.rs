@@ -5,7 +5,7 @@
 
 use fastrand::Rng;
 
-use super::scenario::{AlertLine, Event, Hosts, Job, Lockout, PowerOff, Scenario, Version};
+use super::scenario::{AlertLine, Event, Hosts, Job, Lockout, PowerOff, Scenario};
 use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
 /// 22 March 2027, UTC. The clocks change in Berlin six days later.
@@ -30,8 +30,9 @@ const TRAITS: &[(u32, Feature)] = &[
     (12, Draft::start_late),
     (6, Draft::add_job),
     (10, |it| it.scenario.zone = "Europe/Berlin".to_owned()),
-    (4, |it| it.scenario.hosts[0] = Version::V0_2_3),
-    (16, |it| it.scenario.hosts[0] = Version::V0_2_2),
+    // Two free places. Without their draws, the pinned seeds would mean other fleets.
+    (0, |_| {}),
+    (0, |_| {}),
     (15, |it| it.scenario.has_history = false),
     (20, |it| it.scenario.follows_advice = true),
     (10, |it| it.scenario.alert = AlertLine::WithJobs),
@@ -103,8 +104,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
         return draw_at_large(seed);
     }
     let mut draft = Draft::with_traits(seed);
-    let hosts = &mut draft.scenario.hosts;
-    hosts.resize(hosts.len().max(2), Version::Current);
+    draft.scenario.hosts = draft.scenario.hosts.max(2);
     draft.pick(SITUATIONS)(&mut draft);
     draft.add_events(draft.pick(&[0, 0, 1]));
     draft.finish()
@@ -163,10 +163,7 @@ impl Draft {
             begin: focus - period * 5 / 2,
             end: focus,
             zone: "UTC".to_owned(),
-            hosts: vec![
-                Version::Current;
-                [1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 5][random.usize(..16)]
-            ],
+            hosts: [1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 5][random.usize(..16)],
             jobs: vec![job],
             is_script: false,
             alert: AlertLine::AfterJobs,
@@ -189,12 +186,9 @@ impl Draft {
         let around = self.focus - period / 2..self.focus + period / 2;
         let due = ticks(&self.job().fields, CronDialect::Vixie, &zone, around)[0];
         let mut scenario = self.scenario;
-        let has_old_host = scenario.hosts.contains(&Version::V0_2_2);
         for job in &mut scenario.jobs {
-            job.at_most_once &= !job.is_interval && !has_old_host;
+            job.at_most_once &= !job.is_interval;
             job.tries = job.tries.filter(|_| !job.at_most_once);
-            job.wait = job.wait.filter(|_| !has_old_host);
-            job.prefers_first_hosts &= !has_old_host;
         }
         if scenario.is_script {
             let first = scenario.jobs[0].clone();
@@ -305,7 +299,7 @@ impl Draft {
     fn make_script(&mut self) {
         self.scenario.is_script = true;
         self.scenario.begin = self.focus - 12 * MINUTE;
-        self.scenario.hosts = vec![Version::Current; self.pick(&[2, 3])];
+        self.scenario.hosts = self.pick(&[2, 3]);
         self.job().fields = "*/5 * * * *".to_owned();
         self.job().period = 5 * MINUTE;
         self.job().length = 2 * SECOND;
@@ -346,7 +340,7 @@ impl Draft {
 
     fn set_clock_wrong(&mut self) {
         let by = self.part_of_period(&[50, 10, 3, 1]) * self.pick(&[1, -1]);
-        let host = self.scenario.hosts.len() - 1;
+        let host = self.scenario.hosts - 1;
         self.scenario
             .events
             .retain(|(_, event)| !matches!(event, Event::WrongClock { .. }));
@@ -446,7 +440,7 @@ impl Draft {
 
     fn start_ahead_of_time(&mut self) {
         self.job().at_most_once = true;
-        let (host, by) = (self.scenario.hosts.len() - 1, self.part_of_period(&[3, 1]));
+        let (host, by) = (self.scenario.hosts - 1, self.part_of_period(&[3, 1]));
         self.add(Event::WrongClock { host, by });
     }
 

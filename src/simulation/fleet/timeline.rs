@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::log::{Log, NEVER, SimulatedRunState, Starter};
 use super::oracle::Violation;
-use super::scenario::{AlertLine, Event, Hosts, PowerOff, Scenario, Version, host_name};
+use super::scenario::{AlertLine, Event, Hosts, PowerOff, Scenario, host_name};
 use super::scheduler::{HOUR, MINUTE, SECOND};
 
 /// How many lines of what dblock has said are shown.
@@ -100,12 +100,7 @@ fn broken_rule(violation: &Violation) -> String {
 }
 
 fn setting(scenario: &Scenario) -> String {
-    let host = |(number, version): (usize, &Version)| match version {
-        Version::Current => host_name(number),
-        Version::V0_2_3 => host_name(number) + " (0.2.3)",
-        Version::V0_2_2 => host_name(number) + " (0.2.2)",
-    };
-    let mut facts = Vec::from_iter(scenario.hosts.iter().enumerate().map(host));
+    let mut facts = Vec::from_iter((0..scenario.hosts).map(host_name));
     facts.push(format!(
         "in {} from {}",
         scenario.zone,

@@ -5,7 +5,6 @@ mod history;
 mod history_tables;
 
 use std::cell::RefCell;
-use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -16,7 +15,6 @@ use super::queue::QueueStep;
 use super::{
     Acquired, Backend, End, Limits, Page, Released, Renewed, Result, Revive, StoreError, Swept,
 };
-use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, State, Ttl, Waiter,
 };
@@ -45,8 +43,6 @@ pub(crate) struct Database {
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
     database: Arc<Mutex<Database>>,
-    /// The records that the client's version neither reads nor writes.
-    unknown_slots: Range<u16>,
     writes_history: bool,
     /// What every call of this client fails with, although the database is well.
     pub refusal: Option<StoreError>,
@@ -71,10 +67,9 @@ pub(crate) fn open(limits: Limits) -> Option<Box<dyn Backend>> {
 type InMemory<'a> = MemoryStore<&'a mut Memory>;
 
 impl Connection {
-    pub(crate) fn new(database: Arc<Mutex<Database>>, unknown_slots: Range<u16>) -> Self {
+    pub(crate) fn new(database: Arc<Mutex<Database>>) -> Self {
         Self {
             database,
-            unknown_slots,
             writes_history: true,
             refusal: None,
         }
@@ -111,31 +106,6 @@ impl Connection {
 
     fn write<T>(&self, call: impl FnOnce(&mut InMemory<'_>) -> Result<T>) -> Result<T> {
         self.write_tables(|tables| call(&mut MemoryStore(&mut tables.memory)))
-    }
-
-    /// Takes the records that this version does not know out of a key's rows.
-    fn take_unknown_records(&self, rows: &mut Rows) -> Rows {
-        let is_unknown = |slot: &u16| self.unknown_slots.contains(slot);
-        let hidden = Vec::from_iter(rows.keys().copied().filter(is_unknown));
-        Rows::from_iter(hidden.iter().filter_map(|slot| rows.remove_entry(slot)))
-    }
-
-    /// Runs a call on a key's rows as this version sees them.
-    fn with_unknown_records_hidden<T>(
-        &self,
-        key: &Key,
-        rows: &mut Rows,
-        call: impl FnOnce(&mut Rows) -> T,
-    ) -> T {
-        // The pages of a ledger have the same numbers as the records of a job.
-        if crate::records::Ledger::is_key(key) {
-            return call(rows);
-        }
-        let hidden = self.take_unknown_records(rows);
-        let answer = call(rows);
-        self.take_unknown_records(rows);
-        rows.extend(hidden);
-        answer
     }
 }
 
@@ -181,8 +151,7 @@ impl Locks for Connection {
             }
             let now = tables.memory.now;
             let rows = tables.memory.keys.entry(grant.key.clone()).or_default();
-            let release = |rows: &mut Rows| crate::schedule::release(rows, grant, end, entry, now);
-            Ok(self.with_unknown_records_hidden(&grant.key, rows, release))
+            Ok(crate::schedule::release(rows, grant, end, entry, now))
         })
     }
 
@@ -243,9 +212,8 @@ impl Records for Connection {
             .iter()
             .filter(|(own, _)| key.is_none_or(|key| key == *own));
         let rows = keys.flat_map(|(_, rows)| rows.values());
-        let known = rows.filter(|row| !self.unknown_slots.contains(&row.grant.slot));
         Ok(Declarations::from_rows(
-            known.map(|row| (row.clone(), memory.now)),
+            rows.map(|row| (row.clone(), memory.now)),
         ))
     }
 
@@ -267,7 +235,7 @@ impl Records for Connection {
             )
         };
         let mut rows = before.clone();
-        let answer = self.with_unknown_records_hidden(key, &mut rows, |rows| rule(rows, now));
+        let answer = rule(&mut rows, now);
         // A rule that changes nothing is only a read.
         if rows != before {
             self.write_tables(|tables| Ok(tables.memory.keys.insert(key.clone(), rows)))?;

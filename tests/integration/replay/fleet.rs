@@ -46,7 +46,7 @@ pub(super) fn replay(
         script,
         library,
         store: Store::new(server, clock, now),
-        hosts: script.hosts.iter().map(Host::new).collect(),
+        hosts: script.hosts.iter().map(|name| Host::new(name)).collect(),
         faults: Vec::new(),
         behaviours: jobs
             .map(|(key, job)| (&**key, job.behaviours.clone()))

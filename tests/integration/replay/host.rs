@@ -8,7 +8,7 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use tempfile::TempDir;
 
-use super::script::{self, Call, Fault};
+use super::script::{Call, Fault};
 use crate::support::cleanup;
 use crate::support::dblock::{Dblock, PROGRAM};
 
@@ -35,7 +35,6 @@ const RECIPIENT: &str = r#"#!/bin/sh
 
 pub(super) struct Host {
     name: String,
-    program: PathBuf,
     files: TempDir,
     /// What `host.c` reads.
     shared: File,
@@ -43,20 +42,15 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(host: &script::Host) -> Self {
-        let released = |commit| {
-            let folder = std::env::var_os("DBLOCK_TEST_RELEASES");
-            Path::new(&folder.expect("tests/simulate names the programs")).join(commit)
-        };
+    pub(super) fn new(host_name: &str) -> Self {
         let files = cleanup::directory();
         let path = |name| files.path().join(name);
         fs::create_dir(path("opt")).expect("a folder");
         fs::create_dir(path("etc")).expect("a folder");
-        fs::write(path("etc/machine-id"), &host.name).expect("a file");
+        fs::write(path("etc/machine-id"), host_name).expect("a file");
         mkfifo(&path("silence"), Mode::S_IRWXU).expect("a pipe");
         let new = Self {
-            name: host.name.clone(),
-            program: host.release.as_ref().map_or(PROGRAM.into(), released),
+            name: host_name.to_owned(),
             shared: File::create(path("host")).expect("a file"),
             files,
             clock_error: 0,
@@ -125,7 +119,7 @@ impl Host {
         let recipient_fails = faults.contains(&Fault::RecipientFails);
         let dblock = Dblock::program("unshare")
             .args(["-rum", "sh", "-c", ENTER, "-"])
-            .arg(&self.program)
+            .arg(PROGRAM)
             .args(words)
             .cwd(Path::new("/"))
             .env(

@@ -121,10 +121,7 @@ fn explanation(rule: Rule) -> &'static str {
             "exit with the job's status, as in 'job; s=$?; ...; exit $s', or move the commands \
              into a script"
         }
-        Rule::Ping => {
-            "if the request is only a ping, move it to --on-success (this requires dblock 0.2.4 \
-             or newer on every host)"
-        }
+        Rule::Ping => "if the request is only a ping, move it to --on-success",
         Rule::CurlWithoutFail => {
             "add that option, or an HTTP error such as 500 will count as a success"
         }

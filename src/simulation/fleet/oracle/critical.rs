@@ -254,7 +254,6 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
         return false;
     };
     // docs/alerts.md#warnings: STUCK is only a warning within the job's grace.
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 sends it as critical even then.
     let is_past_grace =
         |due: &&DueTime| due.at <= run.life.start && truth.is_past_grace(due, page.at);
     let mut dues = truth
@@ -270,7 +269,7 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
         || truth.has_undeclared_edit(page.at)
         || has_interval_passed(truth, page.at)
         || truth.clock_error(page.at) > 0;
-    is_slow(truth, run, page.at) && (is_late || truth.is_oldest_version(page.host))
+    is_slow(truth, run, page.at) && is_late
 }
 
 fn is_slow(truth: &Truth<'_>, run: &Run, now: i64) -> bool {

@@ -1,5 +1,5 @@
 //! Rule 4: `recovered` and `store-up` are true when they are sent. An incident has one beginning and
-//! one end, also beside older hosts.
+//! one end.
 
 use super::truth::{Truth, is_known_success};
 use super::violations::Violations;
@@ -193,7 +193,7 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
 }
 
 pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Violations) {
-    for host in 0..scenario.hosts.len() {
+    for host in 0..scenario.hosts {
         // docs/alerts.md#when-the-entry-or-a-host-changes: a `store-down` stays open if its host is gone, or
         // has a new URL for the store.
         let has_forgotten = |from: i64, to: i64| {

@@ -60,9 +60,6 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     {
         return Some("a run begins later than --wait allows");
     }
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 runs a job with an interval
-    // although it was resolved.
-    let ignores_resolution = job.is_interval && truth.is_oldest_version(run.host);
     let due = truth.dues.iter().find(|due| due.at == run.due)?;
     // A resolution does nothing to a due time that has had its success.
     let has_effect = |at: i64| {
@@ -72,7 +69,6 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     if truth
         .certainly_resolved_at(due)
         .is_some_and(|at| at < now && !truth.is_forgotten(at, now) && has_effect(at))
-        && !ignores_resolution
     {
         return Some("a run after its due time was resolved");
     }
@@ -83,10 +79,5 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
         .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)
         .count();
     // docs/reference/run.md#interrupted-runs: only the first interruption of a due time costs no try.
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: on 0.2.2, crashes use up tries only
-    // after a first one.
-    let has_old_host =
-        by_cron().any(|it| truth.is_oldest_version(it.host)) || truth.is_oldest_version(run.host);
-    (failures >= tries || (by_cron().count() > tries && !has_old_host))
-        .then_some("more runs than --tries allows")
+    (failures >= tries || by_cron().count() > tries).then_some("more runs than --tries allows")
 }

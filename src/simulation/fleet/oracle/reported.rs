@@ -65,14 +65,6 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violat
     if is_lost_in_edit && !truth.has_begun(due, truth.scenario.end) {
         return;
     }
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 takes a resolution for a success,
-    // and so records no gap for a due time that was left open.
-    let next_success = truth.successes().find(|run| run.life.end > due.at);
-    if let Some(run) = next_success.filter(|run| truth.is_oldest_version(run.host))
-        && (truth.commands("resolve")).any(|it| (due.at..run.life.end).contains(&it.at))
-    {
-        return;
-    }
     // docs/reference/alert.md#what-is-left-out: the first two gaps are reported at once, and further ones in
     // a daily summary.
     let gaps = truth
@@ -149,12 +141,9 @@ fn is_next_to_undeclared_edit(truth: &Truth<'_>, due: &DueTime) -> bool {
 /// Without an alert line, a host that sees a run fail or lost has to say so.
 fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     // A job that fails prints its own error.
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: the shutdown of a host with 0.2.2 uses
-    // up a try, so the other hosts take that for a failure.
-    let has_failed = truth.runs_for(due.at).any(|run| {
-        run.end == SimulatedRunState::Failed
-            || (truth.is_oldest_version(run.host) && run.is_recorded)
-    });
+    let has_failed = truth
+        .runs_for(due.at)
+        .any(|run| run.end == SimulatedRunState::Failed);
     // docs/reference/run.md#when-the-key-is-busy-or-the-store-is-down: a host mentions an outage
     // once a day for each job.
     // docs/reference/block.md#effect: during a block with an end, only the first attempt prints a line.
@@ -201,28 +190,13 @@ fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
         let are_crons = first.by == Starter::Cron && second.by == Starter::Cron;
         let is_restart =
             are_crons && first.end == SimulatedRunState::Interrupted && first.due == second.due;
-        // docs/upgrading-older.md#while-a-host-has-version-022-or-older: two hosts with 0.2.2 hand over a job
-        // without a warning, and such a host's own shutdown counts as a failure.
-        let may_be_unknown = truth.is_oldest_version(first.host)
-            || truth.has_restore_in(first.life.start..truth.scenario.end)
+        let may_be_unknown = truth.has_restore_in(first.life.start..truth.scenario.end)
             || truth.removed_at() < truth.scenario.end;
-        let mut later_rounds = truth
-            .log
-            .rounds
-            .iter()
-            .filter(|it| it.at > second.life.start);
-        let has_been_looked_at = later_rounds.any(|round| !truth.is_oldest_version(round.host));
-        // docs/upgrading-older.md#while-a-host-has-version-022-or-older: if a host with 0.2.2 runs the job
-        // again, a due time gets no second warning.
-        let since = if truth.is_oldest_version(second.host) {
-            second.due
-        } else {
-            second.life.start
-        };
+        let has_been_looked_at = truth.next_round(second.life.start) < NEVER;
         let is_reported = truth
             .notifications
             .iter()
-            .any(|it| it.is("RESTARTED") && it.at >= since);
+            .any(|it| it.is("RESTARTED") && it.at >= second.life.start);
         if is_restart && !may_be_unknown && has_been_looked_at && !is_reported {
             violations.add(
                 (1, "a second start is not reported"),

@@ -43,9 +43,8 @@ fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> boo
     let is_held_back = truth.log.is_cut_off(standby.host, &span)
         || truth.blocks.iter().any(|it| overlap(&it.life, &span))
         || truth.is_dealt_with_in(run.due - job.period / 2..span.end);
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: on 0.2.2, an interruption uses up a try.
     // A wrong clock has other due times.
-    let counts_differently = truth.is_oldest_version(0) || truth.clock_error(ended) > 0;
+    let counts_differently = truth.clock_error(ended) > 0;
     has_time
         && has_try_left(truth, run.due, span.end)
         && !truth.runs.iter().any(is_followed)

@@ -100,11 +100,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let last_run = truth
         .last_run_ended_by(now)
         .filter(|run| is_known(run) && !is_restored);
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: the shutdown of a host with 0.2.2 uses
-    // up a try, like a failure.
-    if let Some(run) = last_run
-        .filter(|run| !truth.is_oldest_version(run.host) && !truth.is_oldest_version(sent.host))
-    {
+    if let Some(run) = last_run {
         if text.contains("the last run failed") && run.end == SimulatedRunState::Interrupted {
             return Some("an interrupted run is called failed");
         }
@@ -121,9 +117,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             .successes()
             .any(|run| run.life.end <= now && text.ends_with(&host_name(run.host)))
     {
-        // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 shows a resolution as a
-        // success on a host named `(resolved)`.
-        return (!truth.is_oldest_version(sent.host)).then_some("a success is made up");
+        return Some("a success is made up");
     }
     let is_lost = |due: &&DueTime| {
         !truth.runs.iter().any(|run| {
@@ -145,14 +139,10 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let is_undeclared = truth
         .edits()
         .any(|at| at < now && truth.has_undeclared_edit(at + MINUTE));
-    // docs/upgrading-older.md#while-a-host-has-version-024-or-older: an older host counts an overdue job's new
-    // times from its last success.
-    let ignores_edits = truth.is_oldest_version(0) && truth.edits().any(|at| at < now);
     // The successes that a restore has lost make one gap.
     let gaps = truth.notifications.iter().filter(|it| it.event == "missed");
     let last_gap = gaps.map(|it| it.at).rfind(|at| *at < now);
-    let may_be_unknown =
-        truth.has_restore_in(last_gap.unwrap_or(0)..now) || is_undeclared || ignores_edits;
+    let may_be_unknown = truth.has_restore_in(last_gap.unwrap_or(0)..now) || is_undeclared;
     if sent.event == "missed" && !may_be_unknown {
         if !has_lost_one {
             return Some("a due time with a success is called missed");
@@ -172,7 +162,6 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             && start.life.end - start.life.start > 30 * SECOND
             // A fast clock may try long before the job is due.
             && start.life.end >= start.due
-            && !ignores_edits
     };
     if sent.is_trouble()
         && text.contains("no host has tried")
@@ -181,12 +170,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     {
         return Some("a job that a host has just tried is called not tried");
     }
-    // docs/upgrading-older.md#while-a-host-has-version-022-or-older: 0.2.2 takes a resolution for a success,
-    // which then has no start that fits it.
-    let is_misled = truth.is_oldest_version(sent.host)
-        && truth.has_restore_in(0..now)
-        && truth.commands("resolve").any(|it| it.at < now);
-    if sent.is("MISMATCH") && sent.is_trouble() && !truth.may_have_mismatch(now) && !is_misled {
+    if sent.is("MISMATCH") && sent.is_trouble() && !truth.may_have_mismatch(now) {
         return Some("a correct crontab has a mismatch");
     }
     if sent.is("RESTARTED")

@@ -7,7 +7,7 @@ use crate::simulation::fleet::log::{
     Block, Command, Log, Mail, NEVER, Notification, Run, Sender, Severity, SimulatedRunState,
     Start, Starter, overlap,
 };
-use crate::simulation::fleet::scenario::{Event, Job, Scenario, Version};
+use crate::simulation::fleet::scenario::{Event, Job, Scenario};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
 /// docs/reference/run.md#interrupted-runs: a success counts as an interruption if the store is down from the
@@ -304,7 +304,7 @@ impl<'a> Truth<'a> {
     /// Returns whether a host has had its first look at a restored store within a span.
     pub(super) fn notices_restore_in(&self, span: Range<i64>) -> bool {
         self.log.restores.iter().any(|restore| {
-            (0..self.scenario.hosts.len())
+            (0..self.scenario.hosts)
                 .any(|host| (span.start..=span.end).contains(&self.first_look(host, restore.end)))
         })
     }
@@ -383,10 +383,6 @@ impl<'a> Truth<'a> {
                 .any(|start| start.life.start - run.due >= self.job.period / 2)
     }
 
-    pub(super) fn is_oldest_version(&self, host: usize) -> bool {
-        self.scenario.hosts[host] == Version::V0_2_2
-    }
-
     /// Returns whether a host can tell that a restore has removed a success.
     pub(super) fn knows_of_loss(&self, host: usize, run: &Run, now: i64) -> bool {
         let mut restores = self.log.restores.iter();
@@ -442,7 +438,7 @@ impl<'a> Truth<'a> {
         let has_lost_files = downtimes.any(|it| {
             it.host == host && it.loses_files && (round.at..now).contains(&it.life.start)
         });
-        !has_lost_files && !self.is_oldest_version(host)
+        !has_lost_files
     }
 
     /// Returns whether recoveries and gaps may be held back.

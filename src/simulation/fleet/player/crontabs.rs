@@ -9,9 +9,7 @@ use crate::simulation::fleet::crontabs::mistake::SUSPICION;
 use crate::simulation::fleet::crontabs::record::StoryRecord;
 use crate::simulation::fleet::crontabs::story::{BEGIN, END, Start, Story};
 use crate::simulation::fleet::log::Starter;
-use crate::simulation::fleet::scenario::{
-    AlertLine, Event, Job, Scenario, Version, length_word, words,
-};
+use crate::simulation::fleet::scenario::{AlertLine, Event, Job, Scenario, length_word, words};
 use crate::simulation::fleet::scheduler::{DAY, MINUTE};
 use crate::store::{Limits, simulated};
 use crate::system::moment::HostTime;
@@ -63,7 +61,7 @@ fn scenario_of(story: &Story) -> Scenario {
         begin: BEGIN - DAY,
         end: END,
         zone: "UTC".to_owned(),
-        hosts: vec![Version::Current; last_host.unwrap_or(0) + 1],
+        hosts: last_host.unwrap_or(0) + 1,
         jobs: vec![Job::default()],
         is_script: false,
         alert: AlertLine::None,

@@ -21,7 +21,6 @@ mod steps;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -29,7 +28,7 @@ pub(super) use self::crontabs::play_story;
 use self::state::{Backup, Launch, Process};
 use super::cron;
 use super::log::{Command, Log, Starter};
-use super::scenario::{Event, Job, Lockout, Scenario, Version, host_name, words, zone};
+use super::scenario::{Event, Job, Lockout, Scenario, host_name, words, zone};
 use crate::commands::simulated::execute;
 use crate::lock::Now;
 use crate::store::StoreError;
@@ -124,7 +123,7 @@ impl<'a> Player<'a> {
             now: scenario.begin,
             queue: BTreeMap::new(),
             planned: 0,
-            hosts: Vec::from_iter((0..scenario.hosts.len()).map(|it| Rc::new(host(it).into()))),
+            hosts: Vec::from_iter((0..scenario.hosts).map(|it| Rc::new(host(it).into()))),
             jobs: scenario.jobs.clone(),
             database: Arc::new(database.into()),
             processes: BTreeMap::new(),
@@ -233,11 +232,9 @@ impl<'a> Player<'a> {
         !downtimes.any(|it| it.host == host && it.life.contains(&self.now))
     }
 
-    /// People log in to the last host that is up. It has the newest version.
+    /// People log in to the last host that is up.
     fn host_of_people(&self) -> Option<usize> {
-        let is_suitable =
-            |host: &usize| self.is_up(*host) && self.scenario.hosts[*host] != Version::V0_2_2;
-        (0..self.hosts.len()).rfind(is_suitable)
+        (0..self.hosts.len()).rfind(|host| self.is_up(*host))
     }
 
     /// Makes all that follows happen on a host.
@@ -246,10 +243,7 @@ impl<'a> Player<'a> {
         simulated.now = self.now;
         simulated.has_terminal = has_terminal;
         set_host_of_thread(Some(self.hosts[host].clone()));
-        let mut connection = Connection::new(
-            self.database.clone(),
-            unknown_slots(self.scenario.hosts[host]),
-        );
+        let mut connection = Connection::new(self.database.clone());
         let lockout = self.scenario.lockout(host, self.now);
         connection.refusal = lockout.map(|(how, _)| match how {
             Lockout::WrongPassword => StoreError::Denied("access denied".into()),
@@ -298,13 +292,4 @@ impl<'a> Player<'a> {
 /// No connection is ever made to this URL.
 fn url(server: &str) -> String {
     format!("mysql://jobs@{server}.invalid/ops?ssl-mode=disabled")
-}
-
-/// Returns the records that came after a version. docs/development/records.md#stored-records lists them.
-fn unknown_slots(version: Version) -> Range<u16> {
-    match version {
-        Version::Current => 0..0,
-        Version::V0_2_3 => 59_000..59_995,
-        Version::V0_2_2 => 59_000..59_997,
-    }
 }

@@ -8,12 +8,10 @@ use serde::Deserialize;
 use super::state::Launch;
 use super::{Happening, Player};
 use crate::commands::simulated::execute;
-use crate::lock::millis;
-use crate::records::{Ledger, LedgerEntry};
 use crate::simulation::fleet::log::{
     Mail, Notification, Round, Sender, SimulatedRunState, Starter,
 };
-use crate::simulation::fleet::scenario::{AlertLine, Event, Version, words};
+use crate::simulation::fleet::scenario::{AlertLine, Event, words};
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE, SECOND};
 
 const STEP: i64 = 5 * MINUTE;
@@ -108,9 +106,6 @@ impl Player<'_> {
 
     fn alert(&mut self, host: usize) {
         let at = self.now;
-        if self.scenario.hosts[host] == Version::V0_2_2 && self.is_an_incident_held_open() {
-            return;
-        }
         let does_recipient_work = !self
             .log
             .recipient_failures
@@ -124,11 +119,6 @@ impl Player<'_> {
         } else if does_recipient_work && at >= self.store_back_at() {
             self.log.rounds.push(Round { at, host });
         }
-        if self.scenario.hosts[host] == Version::V0_2_2 {
-            // That version remembers only whether the store is down.
-            let files = &mut self.hosts[host].borrow_mut().files;
-            files.retain(|_, text| text.parse::<i64>().is_ok());
-        }
         let delivered = self.hosts[host].borrow_mut().delivered.take();
         for json in delivered.unwrap_or_default() {
             let message: Message = serde_json::from_str(&json).expect("a message");
@@ -140,20 +130,6 @@ impl Player<'_> {
                     .push(Notification { at, host, ..change });
             }
         }
-    }
-
-    /// Version 0.2.2 sends nothing about a job until it has been stable for as long as the ledger says.
-    /// Its model is today's code, which takes more than twelve hours for a mark of its own, and removes it.
-    fn is_an_incident_held_open(&self) -> bool {
-        let database = self.database();
-        let keys = database.tables.memory.keys.iter();
-        let mut ledgers = keys.filter(|(key, _)| Ledger::is_key(key));
-        self.now >= self.store_back_at()
-            && ledgers.any(|(_, rows)| {
-                let entries = Ledger::read(std::slice::from_ref(rows)).entries();
-                let mut needed = entries.values().map(LedgerEntry::required_stable_time);
-                needed.any(|length| length > millis(12 * HOUR))
-            })
     }
 
     /// Does the first thing that a notification advises, if it is a command.

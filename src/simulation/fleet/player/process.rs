@@ -13,7 +13,6 @@ use crate::lease::acquire::{AcquireEvent, AcquireRng, Acquisition, Granted, Step
 use crate::lease::call::{Call, Reply};
 use crate::lock::millis;
 use crate::simulation::fleet::log::{Mail, NEVER, Sender, SimulatedRunState, Start, Starter};
-use crate::simulation::fleet::scenario::Version;
 use crate::simulation::fleet::scheduler::MINUTE;
 use crate::store::{Limits, Released, simulated};
 use crate::system::clock::Tick;
@@ -211,8 +210,7 @@ impl Player<'_> {
                     let entry = machine
                         .outcome()
                         .map(|it| process.dblock.history_entry(&grant, it, &machine, held));
-                    let mut call = process.dblock.release_call(&grant, end, entry);
-                    self.adapt_to_version(process.host, &mut call);
+                    let call = process.dblock.release_call(&grant, end, entry);
                     let reply = self.call(call);
                     if let (Some(run), Reply::Released(Ok(Released::Released))) =
                         (process.run, &reply)
@@ -257,14 +255,6 @@ impl Player<'_> {
         let until = machine.wake_at();
         process.stage = Some(Stage::Supervising(machine, granted));
         self.sleep(process, until);
-    }
-
-    /// Version 0.2.2 records the end of an interrupted run like any other.
-    fn adapt_to_version(&self, host: usize, call: &mut Call) {
-        if let (Version::V0_2_2, Call::FinishScheduled(due, ..)) = (self.scenario.hosts[host], call)
-        {
-            due.end_cause = crate::records::JobEndCause::Finished;
-        }
     }
 
     fn finish(

@@ -93,7 +93,7 @@ fn install_shows_the_entry_to_write_instead_and_converts_as_before() {
         "{NIGHTLY}/opt/dump && curl https://ping.example\n"
     ));
     host.install("--yes").code(0).says(&[
-        "dblock 0.2.4 or newer on every host",
+        "move it to --on-success",
         "--on-success 'curl https://ping.example' -- /opt/dump",
     ]);
     let installed = host.read("installed");

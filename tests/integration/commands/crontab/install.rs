@@ -574,26 +574,6 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
 }
 
 #[test]
-fn hosts_of_an_old_version_are_pointed_out() {
-    let host = Host::new(REPORT);
-    host.store.run("other").job("true").run().code(0);
-    assert!(
-        !host
-            .install("--yes")
-            .code(0)
-            .stderr_text()
-            .contains("0.2.0")
-    );
-    let of_0_2_0 = "7ea5e000-0000-8000-8000-000000000200";
-    host.store.query(&format!(
-        "UPDATE dblock_history SET owner_id = '{of_0_2_0}'"
-    ));
-    host.install("--yes")
-        .code(0)
-        .says(&["0.2.0", "failed until it has run"]);
-}
-
-#[test]
 fn line_for_a_dispatcher_frees_the_key_while_its_task_goes_on() {
     let host = Host::new("* * * * * ./artisan schedule:run\n");
     let gate = host.store.gate();
