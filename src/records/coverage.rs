@@ -27,7 +27,6 @@ pub(crate) struct Coverage {
     pub(super) long_run: Option<LongRun>,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) maintenance: Option<Maintenance>,
-    /// Version 0.2.2 drops this, which only costs another mail.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) hang: Option<HangReport>,
 }
@@ -93,7 +92,6 @@ pub(crate) struct Overrun {
     /// The last of these due times, as long as it may still get a run of its own.
     pub open: Option<HostTime>,
     /// The first due time that the last such run has outlasted, if its line does not expect that.
-    /// Version 0.2.4 drops it.
     #[serde(skip_serializing_if = "is_default")]
     pub skipped: Option<HostTime>,
 }

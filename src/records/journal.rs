@@ -1,6 +1,5 @@
-//! What happened at a key's last due times. Versions before 0.2.1 neither show nor obey it. An
-//! *invocation* (a "start" in names) is one dblock process for the job, whether or not it runs the
-//! job.
+//! What happened at a key's last due times. An *invocation* (a "start" in names) is one dblock
+//! process for the job, whether or not it runs the job.
 //!
 //! The journal has to fit into one row, and that of a job with much trouble nearly fills it. A new
 //! field would push out due times, so new facts need a slot of their own.
@@ -66,14 +65,13 @@ pub(super) struct Declaration {
     pub(super) crontab: u32,
     /// When its times became known, if that was not through an invocation.
     pub(super) since: Option<StoreTime>,
-    /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
-    /// it when it writes the journal.
+    /// A checksum of the host's name, while only one host has declared the job.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) host: Option<u32>,
-    /// A checksum of the zones in which cron may read its times. Versions up to 0.2.3 drop it.
+    /// A checksum of the zones in which cron may read its times.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) zones: Option<u32>,
-    /// When a declaration has last replaced the times or the grace of a known job. Versions up to 0.2.3 drop it.
+    /// When a declaration has last replaced the times or the grace of a known job.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) edited: Option<StoreTime>,
     /// The id of its command, until the job has had a run. Versions before 0.3.0 drop it.
@@ -95,8 +93,7 @@ pub(crate) struct DueRecord {
     #[serde(skip_serializing_if = "is_default")]
     pub skew: i64,
     /// Whether that invocation was deliberate, so that its time is no sign of a wrong schedule: a
-    /// person made it, or the host has a second crontab line on purpose. Version 0.2.1 then draws
-    /// no conclusion from it either.
+    /// person made it, or the host has a second crontab line on purpose.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) manual: bool,
     /// The invocations that found the job still to be done, counted until the queue is full.

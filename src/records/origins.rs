@@ -31,7 +31,6 @@ pub(crate) struct Origins {
     pub(super) double_start: Option<DoubleStart>,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) out_of_tries: Option<HostTime>,
-    /// Version 0.2.2 drops this, and the next run puts it back.
     #[serde(rename = "absent", skip_serializing_if = "is_default")]
     pub(super) absent_preferred_host: Option<AbsentPreferredHost>,
 }

@@ -31,7 +31,7 @@ pub(crate) struct Repeats {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) begun: Vec<BegunRun>,
     /// The first and the last due time of such runs that a fast clock has made ahead of time, and for
-    /// which `begun` has no room. Version 0.2.4 drops it.
+    /// which `begun` has no room.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) ahead: Option<(HostTime, HostTime)>,
     /// The token of the last run that had the lock, but never started its job.
@@ -41,14 +41,13 @@ pub(crate) struct Repeats {
     /// that it uses up no try.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) stopped: u64,
-    /// The token of the last run that was ended from the keyboard. Version 0.2.3 drops it, after which
-    /// only the history tells that run from a failure.
+    /// The token of the last run that was ended from the keyboard.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) cancelled: u64,
     /// Whether the last run had a limit on its tries, as all have since 0.3.0.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
     pub(super) is_limited: bool,
-    /// The `--wait` of the line that was run or declared last, in milliseconds. Version 0.2.3 drops it.
+    /// The `--wait` of the line that was run or declared last, in milliseconds.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) wait: Option<u64>,
     /// Whether the scheduler goes by the `CRON_TZ` that it passes on, once an invocation has shown
@@ -56,10 +55,9 @@ pub(crate) struct Repeats {
     /// again.
     #[serde(rename = "obeyed", skip_serializing_if = "is_default")]
     pub(super) is_cron_tz_obeyed: Option<bool>,
-    /// The first name in the `--prefer` of the scheduler's last run. Version 0.2.4 drops it.
+    /// The first name in the `--prefer` of the scheduler's last run.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) preferred: Option<String>,
-    /// Version 0.2.4 drops it, after which the new times count from the last success.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) edit: Option<OverdueEdit>,
     /// When the job was last retired. This outlives the schedule, so that an invocation from before

@@ -59,8 +59,7 @@ pub(crate) struct Suspicion {
     pub last: HostTime,
     /// The time of the invocation that has printed this suspicion, if any.
     pub(super) printed: Option<HostTime>,
-    /// Checksums of the recipients that `dblock alert` has notified. Their ledgers cannot hold this,
-    /// because version 0.2.1 would remove it.
+    /// Checksums of the recipients that `dblock alert` has notified.
     #[serde(rename = "told_to", skip_serializing_if = "is_default")]
     pub(super) notified: Vec<u32>,
 }

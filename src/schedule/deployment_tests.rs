@@ -31,7 +31,7 @@ const PAGED_WITHIN: u32 = DAY + HOUR + 2 * STEP;
 struct Job {
     key: TestKey,
     last_token: u64,
-    /// Plays version 0.2.6, which heeds an edit only for a run that was in progress.
+    /// Plays a simpler rule for comparison, which heeds an edit only for a run that was in progress.
     follows_every_run: bool,
 }
 

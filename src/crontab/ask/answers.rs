@@ -1,4 +1,4 @@
-//! Writes the user's answers into a crontab, as comments that version 0.2.1 understands too.
+//! Writes the user's answers into a crontab, as comments.
 
 use std::collections::BTreeMap;
 

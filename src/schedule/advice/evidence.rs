@@ -5,9 +5,8 @@ use crate::lock::rules::Rows;
 use crate::records::{Origins, Variants};
 use crate::schedule::decision::job::ScheduledJob;
 
-/// The records that only the advice reads. Three more facts are in the journal, where version 0.2.1
-/// looks for them: the difference of commands, and each due time's dropped and intended
-/// invocations.
+/// The records that only the advice reads. Three more facts are in the journal: the difference of
+/// commands, and each due time's dropped and intended invocations.
 #[derive(Clone, Debug, Default, Hash)]
 pub(in crate::schedule) struct Evidence {
     pub(super) origins: Origins,

@@ -2,7 +2,7 @@
 //!
 //! Different commands do not prove two jobs: during a deployment, hosts have different versions of
 //! one job. So the journal first records a [`CommandDifference`], which is reported only once two
-//! jobs are certain. Version 0.2.1 reads that verdict too, and so reports the same.
+//! jobs are certain.
 //!
 //! | the invocation and the run have | verdict |
 //! |---|---|
