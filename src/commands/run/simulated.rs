@@ -64,9 +64,15 @@ impl SimulatedRun {
         )
     }
 
-    /// Returns the call that counts a refusal in the history.
-    pub(crate) fn skip_call(&self, refusal: &Refusal) -> Option<Call> {
-        self.spec.claim.skip_to_record(refusal).map(Call::Skip)
+    /// Returns the calls that follow a refusal: it is counted in the history, and its host is noted.
+    pub(crate) fn skip_calls(&self, machine: &Acquisition, refusal: &Refusal) -> Vec<Call> {
+        let claim = &self.spec.claim;
+        let Some(skip) = claim.skip_to_record(refusal) else {
+            return Vec::new();
+        };
+        let mut calls = vec![Call::Skip(skip)];
+        calls.extend(Call::note_host(&claim.key, machine.scheduled_start()));
+        calls
     }
 
     /// As at the end of `run`.
@@ -127,13 +133,13 @@ impl SimulatedRun {
         self.console.print_note(&self.spec.claim.key, note);
     }
 
-    /// As in `Runner::run_job`. Also returns the last call, if there is one.
+    /// As in `Runner::run_job`. Also returns the last calls.
     pub(crate) fn finish(
         self,
         grant: &Grant,
         outcome: &Outcome,
         machine: &Supervisor,
-    ) -> (Exit, Option<Call>) {
+    ) -> (Exit, Vec<Call>) {
         let result = RunResult::new(&self.spec, outcome, machine);
         let start = self.scheduled_start.as_ref();
         let role = self
@@ -142,7 +148,11 @@ impl SimulatedRun {
         result.print(outcome, role, self.console);
         let has_context =
             self.scheduled_start.is_some() || !result.succeeded || result.was_interrupted();
-        let call = has_context.then(|| Call::KeepContext(grant.clone(), self.context));
-        (result.exit, call)
+        let mut calls = Vec::new();
+        calls.extend(has_context.then(|| Call::KeepContext(grant.clone(), self.context)));
+        if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
+            calls.extend(Call::note_host(&grant.key, start));
+        }
+        (result.exit, calls)
     }
 }

@@ -1,6 +1,7 @@
 //! How many messages a week costs. The six rules allow any number of true ones, but a person does not.
 
-use super::scenario::{AlertLine, Event, Job, Scenario};
+use super::log::Notification;
+use super::scenario::{AlertLine, Event, Hosts, Job, PowerOff, Scenario};
 use super::scheduler::{DAY, HOUR, MINUTE, SECOND};
 use super::{oracle, player};
 
@@ -18,9 +19,9 @@ fn job(fields: &str, period: i64) -> Job {
     }
 }
 
-/// Plays the week from [`MONDAY`] and a quiet day, and returns the number of messages.
-fn messages(job: Job, events: Vec<(i64, Event)>) -> usize {
-    let scenario = Scenario {
+/// Returns the week from [`MONDAY`] and a quiet day, on one host.
+fn week(job: Job, events: Vec<(i64, Event)>) -> Scenario {
+    Scenario {
         seed: 0,
         begin: MONDAY - job.period * 5 / 2,
         end: MONDAY + WEEK + DAY,
@@ -33,15 +34,33 @@ fn messages(job: Job, events: Vec<(i64, Event)>) -> usize {
         has_history: true,
         follows_advice: false,
         events,
-    };
-    let log = player::play(&scenario);
-    let broken = Vec::from_iter(oracle::judge(&scenario, &log).iter().map(|it| it.kind));
+    }
+}
+
+fn notifications(scenario: &Scenario) -> Vec<Notification> {
+    let log = player::play(scenario);
+    let broken = Vec::from_iter(oracle::judge(scenario, &log).iter().map(|it| it.kind));
     assert_eq!(broken, []);
     for sent in &log.notifications {
         println!("minute {}: {}", (sent.at - MONDAY) / MINUTE, sent.summary);
     }
-    // The notifications of one round are one message.
-    log.notifications.chunk_by(|a, b| a.at == b.at).count()
+    log.notifications
+}
+
+/// The notifications of one round are one message.
+fn messages(job: Job, events: Vec<(i64, Event)>) -> usize {
+    let sent = notifications(&week(job, events));
+    sent.chunk_by(|a, b| a.at == b.at).count()
+}
+
+/// Returns all that two hosts with a nightly job send, after ten days together.
+fn summaries_of_two_hosts(events: Vec<(i64, Event)>) -> Vec<String> {
+    let scenario = Scenario {
+        begin: MONDAY - 10 * DAY,
+        hosts: 2,
+        ..week(job("0 4 * * *", DAY), events)
+    };
+    Vec::from_iter(notifications(&scenario).into_iter().map(|it| it.summary))
 }
 
 /// Returns a week in which one run fails after each `pause`.
@@ -101,4 +120,30 @@ fn a_failing_job_that_is_retired_is_two_messages() {
 fn a_job_that_is_retired_during_a_run_is_never_reported() {
     let events = vec![(MONDAY + 3 * SECOND, Event::Retire { job: 0 })];
     assert_eq!(messages(job("0 * * * *", HOUR), events), 0);
+}
+
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn a_host_that_keeps_the_old_time_for_three_nights_is_one_message() {
+    let fields = "0 7 * * *".to_owned();
+    let sent = summaries_of_two_hosts(vec![
+        (MONDAY - 1, Event::StaleCrontab { length: 3 * DAY }),
+        (MONDAY, Event::Move { job: 0, fields }),
+    ]);
+    assert_eq!(sent.len(), 1, "{sent:?}");
+    assert!(sent[0].contains("web-1 still starts it at '0 4 * * *'"));
+}
+
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn a_host_that_is_lost_for_a_week_is_one_message() {
+    let off = Event::HostsOff {
+        which: Hosts::Busy,
+        how: PowerOff::Crash,
+        length: WEEK,
+        loses_files: false,
+    };
+    let sent = summaries_of_two_hosts(vec![(MONDAY, off)]);
+    assert_eq!(sent.len(), 1, "{sent:?}");
+    assert!(sent[0].contains("web-1 has not been seen"));
 }

@@ -58,6 +58,13 @@ pub(super) fn due_times(scenario: &Scenario, number: usize) -> Vec<DueTime> {
     dues
 }
 
+/// Returns the times at which the first host starts a job while its crontab is stale.
+pub(super) fn stale_times(scenario: &Scenario, job: usize) -> Vec<i64> {
+    let (fields, zone) = (&scenario.jobs[job].fields, zone(&scenario.zone));
+    let times_in = |span| ticks(fields, CronDialect::Vixie, &zone, span);
+    scenario.stale_span().map(times_in).unwrap_or_default()
+}
+
 /// Returns the true time at which a host's cron starts a job, unless its clock has jumped over that. Nor
 /// does a wrong clock make cron use times that the entry does not have yet, or no longer has.
 pub(super) fn start_time(scenario: &Scenario, host: usize, job: usize, due: i64) -> Option<i64> {

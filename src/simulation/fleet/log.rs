@@ -177,6 +177,14 @@ impl Notification {
         ["trouble", "reminder"].contains(&&*self.event) && !self.is("RESTARTED")
     }
 
+    pub(super) fn is_suspicion(&self) -> bool {
+        self.event == "suspected"
+    }
+
+    pub(super) fn is_about_store(&self) -> bool {
+        self.event.starts_with("store-")
+    }
+
     pub(super) fn is_recovery(&self) -> bool {
         self.event == "recovered" && !self.is("RESTARTED")
     }

@@ -41,16 +41,27 @@ use super::setting;
 
 /// How many seeds are tried, unless `tests/simulate` asks for more.
 const SAMPLE: u64 = 160;
-/// A story takes about as long as this many scenarios.
+/// A story, or a fleet with a lost host, takes about as long as this many scenarios.
 const SEEDS_PER_STORY: u64 = 8;
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
 fn fleets_keep_the_six_rules() {
-    let (first, count) = (setting("SEED", 0), setting("FLEETS", SAMPLE));
+    check_fleets(swarm::draw, setting("FLEETS", SAMPLE));
+}
+
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn fleets_with_a_stale_or_lost_host_keep_the_six_rules() {
+    let count = setting("FLEETS", SAMPLE).div_ceil(SEEDS_PER_STORY);
+    check_fleets(swarm::draw_with_odd_host, count);
+}
+
+fn check_fleets(draw: fn(u64) -> Scenario, count: u64) {
+    let first = setting("SEED", 0);
     let mut tally = Tally::default();
     for seed in first..first + count {
-        let scenario = swarm::draw(seed);
+        let scenario = draw(seed);
         let log = player::play(&scenario);
         for violation in oracle::judge(&scenario, &log) {
             let seeds = tally.failures.entry(violation.kind).or_default();
@@ -59,7 +70,7 @@ fn fleets_keep_the_six_rules() {
         }
     }
     for (kind, seeds) in &tally.failures {
-        println!("{}", explain(swarm::draw(seeds[0]), *kind));
+        println!("seed {}:\n{}", seeds[0], explain(draw(seeds[0]), *kind));
     }
     tally.conclude(&format!("{count} fleets from seed {first}"));
 }
@@ -111,7 +122,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
     ] {
         let scenario = swarm::draw_at_large(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {
-            panic!("{}", explain(scenario, violation.kind));
+            panic!("seed {seed}:\n{}", explain(scenario, violation.kind));
         }
     }
 }
@@ -170,7 +181,6 @@ fn draw_story(seed: u64) -> Story {
 
 /// Returns the timeline of a scenario, once it is shrunk.
 fn explain(scenario: Scenario, kind: Kind) -> String {
-    let seed = scenario.seed;
     let find = |scenario: &Scenario| {
         let log = player::play(scenario);
         let is_wanted = |it: &Violation| it.kind == kind;
@@ -179,8 +189,5 @@ fn explain(scenario: Scenario, kind: Kind) -> String {
     };
     let scenario = shrink::shrink(scenario, |it| find(it).is_some());
     let (log, violation) = find(&scenario).expect("the same result for the same scenario");
-    format!(
-        "seed {seed}:\n{}",
-        timeline::timeline(&scenario, &log, &violation)
-    )
+    timeline::timeline(&scenario, &log, &violation)
 }

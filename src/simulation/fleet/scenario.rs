@@ -1,10 +1,11 @@
 //! A fleet and what happens to it, as plain data. Times and lengths are in milliseconds.
 
-use super::scheduler::MINUTE;
+use std::ops::Range;
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
 
+use super::scheduler::MINUTE;
 use crate::output::format_duration_option;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -105,6 +106,10 @@ pub(super) enum Event {
         length: i64,
         loses_files: bool,
     },
+    /// The first host alone keeps the crontab that the scenario began with.
+    StaleCrontab {
+        length: i64,
+    },
     /// From now on.
     WrongClock {
         host: usize,
@@ -199,6 +204,18 @@ impl Scenario {
         })
     }
 
+    /// Returns when the first host has a stale crontab.
+    pub(super) fn stale_span(&self) -> Option<Range<i64>> {
+        self.events.iter().find_map(|(at, event)| match *event {
+            Event::StaleCrontab { length } => Some(*at..at + length),
+            _ => None,
+        })
+    }
+
+    pub(super) fn is_stale(&self, host: usize, now: i64) -> bool {
+        host == 0 && self.stale_span().is_some_and(|span| span.contains(&now))
+    }
+
     /// Returns when a job's times or the zone were edited.
     pub(super) fn edits(&self, number: usize) -> impl Iterator<Item = i64> {
         let is_edit = move |event: &Event| match event {
@@ -210,7 +227,7 @@ impl Scenario {
     }
 
     /// Returns whether a restore gives the store another URL within a span.
-    pub(super) fn gets_new_url_in(&self, span: std::ops::Range<i64>) -> bool {
+    pub(super) fn gets_new_url_in(&self, span: Range<i64>) -> bool {
         self.events.iter().any(|(at, event)| {
             span.contains(at) && matches!(event, Event::Restore { has_new_url, .. } if *has_new_url)
         })

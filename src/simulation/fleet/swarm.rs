@@ -117,6 +117,24 @@ pub(super) fn draw_at_large(seed: u64) -> Scenario {
     draft.finish()
 }
 
+/// Draws a fleet in which one host keeps an old crontab, or is off, for hours or for days.
+pub(super) fn draw_with_odd_host(seed: u64) -> Scenario {
+    // Weeks of a frequent job take too long to play.
+    let drafts = (seed << 8..).map(Draft::with_traits);
+    let mut suitable = drafts.filter(|it| it.period() >= HOUR && it.scenario.hosts > 1);
+    let mut draft = suitable.next().expect("a fleet");
+    if draft.scenario.alert == AlertLine::None {
+        draft.scenario.alert = AlertLine::AfterJobs;
+    }
+
+    if seed.is_multiple_of(2) {
+        draft.leave_host_behind();
+    } else {
+        draft.lose_host();
+    }
+    draft.finish()
+}
+
 impl Draft {
     fn with_traits(seed: u64) -> Self {
         let mut draft = Self::healthy(seed);
@@ -373,6 +391,38 @@ impl Draft {
                 fields: fields.to_owned(),
             });
         }
+    }
+
+    fn leave_host_behind(&mut self) {
+        let fields = match self.period() {
+            DAY => self.pick(&[
+                "0 1 * * *",
+                "0 3 * * *",
+                "10 4 * * *",
+                "0 5 * * *",
+                "0 16 * * *",
+            ]),
+            _ => self.pick(&["5 * * * *", "20 * * * *", "30 * * * *"]),
+        };
+        self.job().is_interval = false;
+        let at = self.focus + self.period() * self.pick(&[-3, 4, 7]) / 10;
+        let length = self.pick(&[2, 20, 60, 80, 100]) * HOUR;
+        self.add_at(at, length, Event::StaleCrontab { length });
+        let fields = fields.to_owned();
+        self.add_at(at, 0, Event::Move { job: 0, fields });
+    }
+
+    /// A host counts as lost only after a week in the fleet, and four days away.
+    fn lose_host(&mut self) {
+        self.scenario.begin -= self.pick(&[2, 8, 8, 8]) * DAY;
+        let length = self.pick(&[14, 70, 130, 130, 170]) * HOUR;
+        let event = Event::HostsOff {
+            which: Hosts::Busy,
+            how: self.pick(&[PowerOff::Shutdown, PowerOff::Crash]),
+            length,
+            loses_files: false,
+        };
+        self.add_until(length, event);
     }
 
     /// The job is an hourly one, because a run of days takes long to play.

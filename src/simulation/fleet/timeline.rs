@@ -192,6 +192,9 @@ fn describe(scenario: &Scenario, event: &Event) -> String {
             };
             format!("{which} {how}, and is back after {}{files}", length(it))
         }
+        Event::StaleCrontab { length: it } => {
+            format!("web-1 keeps its old crontab for {}", length(it))
+        }
         Event::WrongClock { host, by } => {
             let side = if by > 0 { "ahead" } else { "back" };
             format!(

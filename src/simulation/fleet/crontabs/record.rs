@@ -21,6 +21,8 @@ pub(in crate::simulation::fleet) struct StoryRecord {
     pub gaps: BTreeSet<(i64, i64)>,
     /// The checks at which `dblock alert` would have had a suspicion to tell.
     pub suspected: Vec<i64>,
+    /// The hosts that `dblock alert` would have reported at a check, each with its summary.
+    pub suspected_hosts: Vec<(i64, String, String)>,
     /// The diagnosis at each check that found one, and whether it raised an alarm.
     pub diagnoses: Vec<(i64, String, bool)>,
 }

@@ -65,6 +65,7 @@ pub(in crate::simulation::fleet) fn judge_story(
         check_suspicion(story, record),
         check_alarm_lasts(story, record),
         check_not_tried(record),
+        check_suspected_hosts(story, record),
     ];
     results.into_iter().filter_map(Result::err).collect()
 }
@@ -285,6 +286,20 @@ fn check_not_tried(record: &StoryRecord) -> Result<(), Violation> {
         let first_recent = arrivals.partition_point(|at| *at < alarm.at - MINUTE);
         if arrivals.get(first_recent).is_some_and(|at| *at < alarm.at) {
             return alarm.violates((5, "a host had just tried"));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a host is reported only as lost, after days without a start. No story has a stale crontab.
+fn check_suspected_hosts(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
+    for (at, host, text) in &record.suspected_hosts {
+        // A host's record may be an hour or two behind, and lacks a start that is in progress.
+        let days = at - 4 * DAY + 3 * HOUR..at - MINUTE;
+        let mut starts = story.starts.iter();
+        let was_seen = starts.any(|it| it.line.host.name == *host && days.contains(&it.at));
+        if was_seen || !text.contains("has not been seen") {
+            return Warning { at: *at, text }.violates((5, "a host is suspected without a cause"));
         }
     }
     Ok(())

@@ -206,7 +206,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Viola
         for this in log
             .notifications
             .iter()
-            .filter(|it| it.host == host && it.key.is_none())
+            .filter(|it| it.host == host && it.is_about_store())
         {
             let is_down = log.outages_of(host).any(|outage| outage.contains(&this.at));
             let is_up_event = this.event == "store-up";
@@ -235,7 +235,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Viola
             violations.add((4, "store-down has no end"), down.at, &down.summary);
         }
     }
-    let is_page = |it: &&Notification| it.key.is_none() && it.severity == Severity::Critical;
+    let is_page = |it: &&Notification| it.is_about_store() && it.severity == Severity::Critical;
     for page in log.notifications.iter().filter(is_page) {
         // docs/reference/alert.md#events: `store-down` is sent only once an outage has lasted a minute.
         let is_down = |at: i64| log.outages_of(page.host).any(|outage| outage.contains(&at));

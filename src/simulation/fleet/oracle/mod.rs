@@ -14,10 +14,12 @@
 //! | `statements.rs` | 5. What dblock states, predicts or advises is true. |
 //! | `quiet.rs` | 6. A healthy fleet is silent, and a lasting cause mails once a day. |
 //! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
+//! | `hosts.rs` | 1, 3, 5 and 6: a stale or lost host gets its notice, and no other does |
 //! | `crontabs.rs` | all of them, for crontabs with quirks and mistakes |
 
 mod critical;
 mod crontabs;
+mod hosts;
 mod incidents;
 mod quiet;
 mod repeats;
@@ -36,6 +38,13 @@ use super::scenario::Scenario;
 
 pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
     let mut violations = Violations::default();
+    hosts::check(scenario, log, &mut violations);
+    // The other rules know only one crontab.
+    if scenario.stale_span().is_some() && scenario.hosts > 1 {
+        hosts::check_silence_beside_notices(log, &mut violations);
+        return violations.0;
+    }
+
     for job in 0..scenario.jobs.len() {
         let truth = Truth::of(scenario, log, job);
         reported::check(&truth, &mut violations);

@@ -98,7 +98,7 @@ fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static st
 pub(super) fn check_outages(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     for round in &log.failed_rounds {
         let mut sent = log.notifications.iter().filter(|it| it.at <= round.at);
-        let last = sent.rfind(|it| it.host == round.host && it.key.is_none());
+        let last = sent.rfind(|it| it.host == round.host && it.is_about_store());
         let by_slow_clock = round.at - scenario.clock_lead(round.at).abs();
         let may_be_planned = scenario.events.iter().any(|(at, event)| {
             matches!(event, Event::Block { length, is_announced: true, .. } if at + length > by_slow_clock)

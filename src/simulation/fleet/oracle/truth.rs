@@ -445,6 +445,6 @@ impl<'a> Truth<'a> {
     /// docs/reference/alert.md#what-is-left-out: they are if the trouble returns within 12 hours.
     pub(super) fn had_trouble_shortly_before(&self, at: i64) -> bool {
         let mut sent = self.notifications.iter();
-        sent.any(|it| (at - 13 * HOUR..at).contains(&it.at) && it.event != "suspected")
+        sent.any(|it| (at - 13 * HOUR..at).contains(&it.at) && !it.is_suspicion())
     }
 }

@@ -3,7 +3,7 @@
 
 use super::state::Launch;
 use super::{Happening, Player};
-use crate::health::{CheckResult, Level, Overview};
+use crate::health::{CheckResult, Level, Overview, host_problems};
 use crate::lock::millis;
 use crate::simulation::fleet::crontabs::mistake::SUSPICION;
 use crate::simulation::fleet::crontabs::record::StoryRecord;
@@ -121,6 +121,11 @@ impl Player<'_> {
             record
                 .gaps
                 .extend(gap.map(|gap| (gap.first.unix_millis(), gap.last.unix_millis())));
+        }
+        for problem in host_problems(&overview) {
+            record
+                .suspected_hosts
+                .push((at, problem.host, problem.summary));
         }
         overview.diagnose_all();
         let mut result = CheckResult::default();

@@ -39,6 +39,8 @@ impl Player<'_> {
             | Event::BrokenRelease { .. }
             | Event::GrowsSlower { .. }
             | Event::CannotBeExecuted { .. } => {}
+            // `plan_cron` has planned its starts.
+            Event::StaleCrontab { .. } => {}
             Event::LockedOut { length, .. } => {
                 self.log.lockouts.push(now..now + length);
                 self.plan(now + length, Happening::Repair);

@@ -160,21 +160,22 @@ impl<'a> Player<'a> {
                     self.hosts.len()
                 };
                 for host in 0..hosts {
-                    if let Some(at) =
-                        cron::start_time(self.scenario, host, job, due.at + self.jobs[job].delay)
-                    {
-                        self.plan(
-                            at,
-                            Happening::Cron {
-                                host,
-                                job,
-                                due: due.at,
-                            },
-                        );
+                    if !self.scenario.is_stale(host, due.at) {
+                        self.plan_start(host, job, due.at);
                     }
                 }
             }
             self.log.dues.extend(dues);
+
+            for due in cron::stale_times(self.scenario, job) {
+                self.plan_start(0, job, due);
+            }
+        }
+    }
+
+    fn plan_start(&mut self, host: usize, job: usize, due: i64) {
+        if let Some(at) = cron::start_time(self.scenario, host, job, due + self.jobs[job].delay) {
+            self.plan(at, Happening::Cron { host, job, due });
         }
     }
 
@@ -277,7 +278,12 @@ impl<'a> Player<'a> {
     }
 
     fn start_line(&mut self, host: usize, job: usize, due: i64) {
-        let words = self.jobs[job].words();
+        let crontab = if self.scenario.is_stale(host, due) {
+            &self.scenario.jobs
+        } else {
+            &self.jobs
+        };
+        let words = crontab[job].words();
         self.launch(Launch {
             host,
             job,

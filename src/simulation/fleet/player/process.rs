@@ -164,10 +164,9 @@ impl Player<'_> {
                     return self.supervise(process, Box::new(supervisor), granted, actions);
                 }
                 Step::End(refusal) => {
-                    process
-                        .dblock
-                        .skip_call(&refusal)
-                        .map(|call| self.call(call));
+                    for call in process.dblock.skip_calls(&machine, &refusal) {
+                        self.call(call);
+                    }
                     let exit = process.dblock.finish_refused(&machine, refusal);
                     return self.exit(process.id, exit);
                 }
@@ -264,8 +263,10 @@ impl Player<'_> {
         outcome: &Outcome,
         machine: &Supervisor,
     ) {
-        let (exit, last_call) = process.dblock.finish(&granted.grant, outcome, machine);
-        last_call.map(|call| self.call(call));
+        let (exit, last_calls) = process.dblock.finish(&granted.grant, outcome, machine);
+        for call in last_calls {
+            self.call(call);
+        }
         self.wake_queues();
         self.plan_round(self.now);
         self.exit(process.id, exit);

@@ -1,0 +1,133 @@
+//! Rules 1, 3, 5 and 6 for the notices about hosts: a stale or lost host gets one, which is only
+//! information, and no other host does.
+
+use super::violations::Violations;
+use crate::simulation::fleet::log::{Log, Notification, Run, Severity, Start, Starter};
+use crate::simulation::fleet::scenario::{Event, Scenario, host_name};
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
+
+/// docs/reference/hosts.md#what-a-job-remembers: a host renews its record at most once an hour. So a start
+/// may count for an hour or two earlier or later.
+const TOLERANCE: i64 = 3 * HOUR;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Problem {
+    Stale,
+    Lost,
+}
+
+impl Problem {
+    fn is_subject_of(self, notice: &Notification, host: usize) -> bool {
+        let name = host_name(host);
+        let advice = match self {
+            Self::Stale => format!("update the crontab on {name}"),
+            Self::Lost => format!("check cron on {name};"),
+        };
+        let next_step = notice.next_step.as_deref().unwrap_or_default();
+        notice.summary.contains(&name) && next_step.starts_with(&advice)
+    }
+
+    /// Returns when a host's problem has lasted as long as the manual says, plus a margin.
+    fn shows_at(self, scenario: &Scenario, log: &Log, host: usize, margin: i64) -> Option<i64> {
+        let of_job = |job| match self {
+            Self::Stale => stale_at(scenario, log, job, margin).filter(|_| host == 0),
+            Self::Lost => lost_at(log, job, host, margin).filter(|_| scenario.hosts == 2),
+        };
+        (0..scenario.jobs.len()).filter_map(of_job).min()
+    }
+}
+
+pub(super) fn check(scenario: &Scenario, log: &Log, violations: &mut Violations) {
+    let problems =
+        || (0..scenario.hosts).flat_map(|host| [(Problem::Stale, host), (Problem::Lost, host)]);
+    let notices = || log.notifications.iter().filter(|it| it.is_suspicion());
+
+    for notice in notices() {
+        let has_cause = problems().any(|(problem, host)| {
+            let shown = problem.shows_at(scenario, log, host, -TOLERANCE);
+            problem.is_subject_of(notice, host) && shown.is_some_and(|at| at <= notice.at)
+        });
+        if !has_cause {
+            let kind = "a host is suspected without a cause";
+            violations.add((5, kind), notice.at, &notice.summary);
+        }
+        if notice.severity != Severity::Info {
+            let kind = "a notice about a host is more than information";
+            violations.add((3, kind), notice.at, &notice.summary);
+        }
+    }
+
+    for (problem, host) in problems() {
+        let own = Vec::from_iter(notices().filter(|it| problem.is_subject_of(it, host)));
+        // docs/reference/hosts.md#problems: a lost host is reported once, and a stale one at most once a day.
+        let is_repeat = |pair: &&[&Notification]| {
+            problem == Problem::Lost || pair[1].at - pair[0].at < DAY - MINUTE
+        };
+        if let Some(pair) = own.windows(2).find(is_repeat) {
+            let kind = "a notice about a host is repeated";
+            violations.add((6, kind), pair[1].at, &pair[1].summary);
+        }
+
+        if let Some(shown) = problem.shows_at(scenario, log, host, TOLERANCE)
+            && let Some(round) = log.rounds.iter().find(|round| round.at > shown)
+            && own.first().is_none_or(|notice| notice.at > round.at)
+        {
+            let kind = match problem {
+                Problem::Stale => "a stale host is not reported",
+                Problem::Lost => "a lost host is not reported",
+            };
+            violations.add((1, kind), round.at, host_name(host));
+        }
+    }
+}
+
+/// Nothing else is wrong in a fleet with a stale host, so it has no incident.
+pub(super) fn check_silence_beside_notices(log: &Log, violations: &mut Violations) {
+    if let Some(other) = log.notifications.iter().find(|it| !it.is_suspicion()) {
+        let kind = "a stale host causes more than a notice";
+        violations.add((3, kind), other.at, &other.summary);
+    }
+}
+
+/// docs/reference/hosts.md#problems: a day after another host has moved a job, the stale one still runs it
+/// a second time. Returns when that run's dblock has exited.
+fn stale_at(scenario: &Scenario, log: &Log, job: usize, margin: i64) -> Option<i64> {
+    let stale = scenario.stale_span()?;
+    let is_move = |event: &Event| matches!(event, Event::Move { job: moved, .. } if *moved == job);
+    let (moved_at, _) = scenario.events.iter().find(|(_, event)| is_move(event))?;
+    let at_new_time = |start: &&Start| start.host != 0 && start.life.start > *moved_at;
+    let first_new = starts_by_cron(log, job).find(at_new_time)?.life.start;
+
+    let runs = || log.runs.iter().filter(|run| run.job == job);
+    let is_second_run = |run: &&Run| {
+        let period = run.life.start - scenario.jobs[job].period..run.life.start;
+        run.host == 0
+            && stale.contains(&log.starts[run.start].life.start)
+            && run.life.start >= first_new + DAY + margin
+            && runs().any(|other| other.host != 0 && period.contains(&other.life.start))
+    };
+    let run = runs().find(is_second_run)?;
+    Some(log.starts[run.start].life.end)
+}
+
+/// docs/reference/hosts.md#problems: after a week together, only the other host has started the job for four
+/// days. Returns when the start that completes them has exited.
+fn lost_at(log: &Log, job: usize, host: usize, margin: i64) -> Option<i64> {
+    let mut own = Vec::new();
+    for start in starts_by_cron(log, job) {
+        if start.host == host {
+            own.push(start.life.start);
+        } else if let [first, .., last] = own[..]
+            && last - first >= 7 * DAY + margin
+            && start.life.start - last >= 4 * DAY + margin
+        {
+            return Some(start.life.end);
+        }
+    }
+    None
+}
+
+fn starts_by_cron(log: &Log, job: usize) -> impl Iterator<Item = &Start> {
+    let starts = log.starts.iter();
+    starts.filter(move |start| start.job == job && start.by == Starter::Cron)
+}
