@@ -36,7 +36,10 @@ pub(super) fn updates_for(
 
     let mut host_notices = hosts::notices_by_key(overview, recipient, now);
     let mut updates = Vec::new();
-    for key in keys.into_iter().filter(|key| is_job_key(key)) {
+    // Version 0.2.11 reports a test lease that doctor has left behind, and would do so again after
+    // each recovery from this host.
+    keys.retain(|key| is_job_key(key) && !key.is_for_trial());
+    for key in keys {
         let facts = overview.facts(key);
         let stored = known.get(key).cloned().unwrap_or_default();
         let before = memory.incidents.reopen_if_forgotten(facts, stored);

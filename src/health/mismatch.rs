@@ -77,9 +77,18 @@ pub(super) fn describe(mismatch: &Mismatch, now: HostTime) -> (String, String) {
                 .map(|(host, due)| format!("{host} at {}", format_time_with_zone(*due, now)))
                 .collect::<Vec<_>>()
                 .join(", ");
+            let are_minutes_apart = runs.windows(2).all(|pair| {
+                let (one, other) = (pair[0].1, pair[1].1);
+                one.since(other).max(other.since(one)) < Duration::from_secs(3600)
+            });
             let (what, step) = if *have_same_fields {
                 let step = "set the same time zone on all hosts, or in all of their crontabs";
                 ("time zone", step)
+            } else if are_minutes_apart {
+                let step = "update the crontab on the host that has the old time; if each host has \
+                     its own minute on purpose, add --grace 1h; to run the job at both times, list \
+                     both schedules in --every, separated by ';'";
+                ("schedule", step)
             } else {
                 let step = "update the crontab on the host that has the old time; to run the job at both \
                      times, list both schedules in --every, separated by ';'";

@@ -508,7 +508,7 @@ fn retire_leaves_a_success_that_comes_while_it_runs() {
 fn a_success_that_is_being_removed_is_not_copied_back() {
     let servers = [(); 3].map(|()| Redis::start(&[]));
     let url = quorum(&servers, 0, "0s");
-    let hourly = || run(&url, &["--every", "1h", "--grace", "1h"]).job("echo ran");
+    let hourly = || run(&url, &["--once-per", "1h"]).job("echo ran");
     hourly().run().code(0).stdout("ran\n");
     // This is how far a `force-release` has got when the next start comes.
     for server in &servers[..2] {
