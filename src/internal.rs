@@ -82,16 +82,16 @@ pub mod store {
     pub use crate::lock::answer::{Acquired, End, Released, Renewed, Revive};
     pub use crate::records::Mark;
     pub use crate::store::address::endpoint;
-    pub use crate::store::answers::{Page, Place, Swept};
+    pub use crate::store::contract::answers::{Page, Place, Swept};
+    pub use crate::store::contract::declarations::Declarations;
+    pub use crate::store::contract::endpoint::{Endpoint, Limits};
+    pub use crate::store::contract::history::{Recent, Retention, Span};
     pub use crate::store::contract::{
         Admin, Amendment, Backend, History, Link, Locks, Records, Rule, RuleAnswer,
         WAITER_FORGOTTEN, Waiters,
     };
-    pub use crate::store::declarations::Declarations;
-    pub use crate::store::endpoint::{Endpoint, Limits};
-    pub use crate::store::history::{Recent, Retention, Span};
     pub use crate::store::queue::QueueStep;
-    pub use crate::store::secret::Secret;
+    pub use crate::store::settings::secret::Secret;
     pub use crate::store::{Initialized, StoreError};
 
     pub mod memory {

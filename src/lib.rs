@@ -77,4 +77,5 @@ mod url;
 mod views;
 
 #[doc(hidden)] // For `main.rs`.
-pub use {commands::program::run, exit::Exit};
+pub use commands::start::program::run;
+pub use exit::Exit;

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::Error;
 
-use super::destination::stdout_screen;
+use super::local::destination::stdout_screen;
 use super::session::Session;
 use crate::cli::{ConfigArgs, ConfigCommand};
 use crate::config::{self, Settings};

@@ -2,8 +2,8 @@
 
 use anyhow::Error;
 
-use super::destination::stdout_screen;
 use super::listing::{RowFilter, read_overview_without_history};
+use super::local::destination::stdout_screen;
 use super::session::Session;
 use crate::cli::HostsArgs;
 use crate::exit::{Exit, Status};

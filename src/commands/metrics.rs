@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::daily_mail::{self, DailyMail};
-use super::destination::{read_existing_file, replace_atomically};
 use super::listing::{
     FormerKeys, Purpose, RowFilter, is_unknown, last_success, read_overview, read_runs,
 };
+use super::local::daily_mail::{self, DailyMail};
+use super::local::destination::{read_existing_file, replace_atomically};
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;

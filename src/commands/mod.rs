@@ -1,42 +1,34 @@
-//! The commands. `program.rs` parses the command line, and `dispatch.rs` runs its command.
+//! The commands. Each has a file or a folder, and these folders serve them all:
+//!
+//! | folder | contents |
+//! |---|---|
+//! | `start/` | from a command line to an exit status |
+//! | `session/` | one invocation's console, settings and store |
+//! | `claim/` | asking for a lock, waiting for it, and being refused |
+//! | `listing/` | reading and filtering many keys |
+//! | `local/` | this host's checks, state files and output |
+//! | `shared/` | other steps that several commands have in common |
 
 mod alert;
-mod batches;
 mod block;
 mod by_hand;
 mod check;
 mod claim;
 mod config_show;
 mod crontab;
-mod daily_mail;
-mod destination;
-mod dispatch;
 mod doctor;
-mod exits;
 mod force_release;
 mod gc;
 mod history;
-mod host;
 mod hosts;
 mod init;
 mod listing;
+mod local;
 mod metrics;
-mod nested;
-mod operator_entries;
-mod parsing;
-mod probe;
-pub(crate) mod program;
-mod refusal;
 mod resolve;
 mod retire;
 mod run;
 mod session;
-mod settings_check;
-mod shortened_key;
-#[cfg(test)]
-pub(crate) mod simulated;
-mod state_file;
+mod shared;
+pub(crate) mod start;
 mod status;
-mod trial;
-mod usage;
-mod watch;

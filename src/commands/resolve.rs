@@ -6,10 +6,10 @@ use std::sync::mpsc;
 
 use anyhow::Error;
 
-use super::batches::for_each_batch;
 use super::listing::{RowFilter, did_you_mean, read_overview};
-use super::operator_entries;
 use super::session::{Session, required_key};
+use super::shared::batches::for_each_batch;
+use super::shared::operator_entries;
 use crate::cli::{ResolveArgs, WithPattern};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};

@@ -3,8 +3,8 @@
 use anyhow::Error;
 
 use super::listing::{RowFilter, did_you_mean, read_overview};
-use super::operator_entries;
 use super::session::{Session, required_key};
+use super::shared::operator_entries;
 use crate::cli::RetireArgs;
 use crate::config;
 use crate::exit::{Exit, Status};

@@ -84,7 +84,12 @@ pub(crate) fn host_problems(overview: &Overview) -> Vec<HostProblem> {
     problems
 }
 
-fn describe(finding: &HostFinding, last_seen: StoreTime, keys: &[Key], overview: &Overview) -> String {
+fn describe(
+    finding: &HostFinding,
+    last_seen: StoreTime,
+    keys: &[Key],
+    overview: &Overview,
+) -> String {
     let host = &finding.host;
     let count = keys.len();
     let names = list_first_names(keys);

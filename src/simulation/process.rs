@@ -1,5 +1,5 @@
 //! A dblock process, its guard and its job: stand-ins for `lease/obtain.rs`,
-//! `commands/run/runner.rs` and `job/guard/`.
+//! `commands/run/runner/mod.rs` and `job/guard/`.
 
 use std::collections::VecDeque;
 use std::mem::take;

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use super::backends::{BACKENDS, Login, StoreKind};
-use super::endpoint::Endpoint;
-use super::field::Field;
-use super::fields::{Fields, RefusalAdvice};
-use super::keywords;
-use super::secret::Secret;
-use super::url_error::UrlError;
+use super::contract::endpoint::Endpoint;
+use super::settings::field::Field;
+use super::settings::fields::{Fields, RefusalAdvice};
+use super::settings::keywords;
+use super::settings::secret::Secret;
+use super::settings::url_error::UrlError;
 use crate::problem::Problem;
 use crate::url::{canonical_scheme, is_padding, takes_password_alone};
 

@@ -1,8 +1,8 @@
 //! The table of stores. Its rows are all that the rest of dblock knows of a store.
 
-use super::capabilities::{Capabilities, Requirement};
-use super::endpoint::{Driver, Endpoint};
-use super::url_error::UrlError;
+use super::contract::capabilities::{Capabilities, Requirement};
+use super::contract::endpoint::{Driver, Endpoint};
+use super::settings::url_error::UrlError;
 use crate::lock::Grant;
 use crate::problem::Problem;
 

@@ -3,9 +3,9 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use super::answers::Initialized;
 use super::contract::Backend;
-use super::error::StoreError;
+use super::contract::answers::Initialized;
+use super::contract::error::StoreError;
 use crate::lock::{Claimant, End, Entry, Grant, Holder, Key, Released, Waiter};
 
 mod sealed {

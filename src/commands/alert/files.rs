@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::recipient::Recipient;
 use crate::alert::HostMemory;
-use crate::commands::state_file::StateFile;
+use crate::commands::local::state_file::StateFile;
 use crate::config::{Settings, Sources};
 use crate::output::Console;
 use crate::store::Endpoint;

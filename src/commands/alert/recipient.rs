@@ -12,8 +12,8 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 
 use crate::alert::KeyUpdate;
 use crate::cli::AlertArgs;
-use crate::commands::daily_mail::{self, DailyMail};
-use crate::commands::destination::stdout_screen;
+use crate::commands::local::daily_mail::{self, DailyMail};
+use crate::commands::local::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::config;
 use crate::job::hook::{HookError, RunningHook};

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::batches::for_each_batch;
 use super::listing::{
     FormerKeys, RowFilter, did_you_mean, find_similar_key, for_each_row, is_unknown, read_overview,
 };
-use super::operator_entries;
 use super::session::{Session, required_key};
+use super::shared::batches::for_each_batch;
+use super::shared::operator_entries;
 use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
 use crate::crontab;

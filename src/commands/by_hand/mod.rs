@@ -9,8 +9,8 @@ use anyhow::{Context, Error};
 
 use self::keeper::Keeper;
 use super::claim::Claim;
-use super::nested::enclosing_lease;
-use super::refusal::Refused;
+use super::claim::nested::enclosing_lease;
+use super::claim::refusal::Refused;
 use super::session::Session;
 use crate::cli::{AcquireOptions, ReleaseArgs, RenewArgs};
 use crate::config;

@@ -16,8 +16,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::machine::{Account, Machine};
-use crate::commands::exits::problem_of;
 use crate::commands::session::Session;
+use crate::commands::shared::exits::problem_of;
 use crate::config::{ConfigError, Sources};
 use crate::crontab::Launch;
 use crate::exit::{Exit, Status};

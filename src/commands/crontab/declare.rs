@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::Error;
 use jiff::tz::TimeZone;
 
-use crate::commands::batches::for_each_batch;
 use crate::commands::session::Session;
+use crate::commands::shared::batches::for_each_batch;
 use crate::config;
 use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;

@@ -10,11 +10,11 @@ use anyhow::{Error, anyhow};
 
 use super::declare;
 use super::input::{Input, SIZE_MAX, advice_to_pass_crontab_file};
-use super::inspection::NOT_ONLY_CRON;
 use super::install::back_up_crontab_if_piped;
 use super::machine::Machine;
 use super::options::{convert_options, program_path};
 use super::source::{copy_stdin_to_stdout, open_input};
+use super::store_trial::NOT_ONLY_CRON;
 use crate::cli::{self, CrontabArgs, CrontabFormat};
 use crate::commands::session::Session;
 use crate::config;

@@ -18,7 +18,7 @@ use super::machine::Machine;
 use super::source::is_unsuitable_device;
 use super::target::{Target, back_up, back_up_own_crontab};
 use crate::cli::CrontabArgs;
-use crate::commands::destination::stdout_screen;
+use crate::commands::local::destination::stdout_screen;
 use crate::config::ConfigError;
 use crate::crontab::Launch;
 use crate::exit::Exit;

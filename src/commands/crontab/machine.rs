@@ -12,7 +12,7 @@ use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
 use super::busybox::{self, has_busybox};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
-use crate::commands::settings_check;
+use crate::commands::shared::settings_check;
 use crate::config::{self, ConfigError, FileCache, Sources};
 use crate::crontab::{
     self, BusyBoxCron, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table,

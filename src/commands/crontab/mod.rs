@@ -7,7 +7,7 @@
 //! | `machine.rs`, `busybox.rs` | what cron would find on this machine |
 //! | `declare.rs` | the declaration of the jobs |
 //! | `installer.rs`, `dialogue.rs` | the steps of `--install`, and its questions |
-//! | `inspection.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
+//! | `inspection.rs`, `store_trial.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
 //! | `target.rs` | how it replaces a crontab |
 
 mod as_cron;
@@ -24,6 +24,7 @@ pub(super) mod machine;
 mod options;
 mod plain_jobs;
 mod source;
+mod store_trial;
 mod target;
 
 use std::path::Path;

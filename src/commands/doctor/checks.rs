@@ -7,7 +7,7 @@ use crate::output::text::list_first_names;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::commands::trial::Trial;
+use crate::commands::shared::trial::Trial;
 use crate::health::{Diagnosis, mismatch};
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 
 use super::checks::{self, Offset, Timing};
-use crate::commands::probe::call_in_background;
-use crate::commands::trial::{Trial, run_trial, unavailable_error};
+use crate::commands::claim::probe::call_in_background;
+use crate::commands::shared::trial::{Trial, run_trial, unavailable_error};
 use crate::lock::Ttl;
 use crate::problem::Advice;
 use crate::store::{

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::commands::settings_check::settings_errors_for_all_keys;
+use crate::commands::shared::settings_check::settings_errors_for_all_keys;
 use crate::config::{ConfigError, SYSTEM_FILE, Sources};
 use crate::store::Finding;
 use crate::system::shell::quote;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error, bail};
 
-use crate::commands::host::{self, UnfitHost};
+use crate::commands::local::host::{self, UnfitHost};
 use crate::job::child::JobSpec;
 use crate::job::guard::{Guard, Report};
 use crate::store::Finding;

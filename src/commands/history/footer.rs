@@ -7,8 +7,8 @@ use anyhow::Error;
 
 use super::reader::matches_host;
 use crate::cli::HistoryArgs;
-use crate::commands::destination::stdout_screen;
 use crate::commands::listing::{self, FormerKeys, RowFilter};
+use crate::commands::local::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Query, State};

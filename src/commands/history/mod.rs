@@ -12,8 +12,8 @@ use anyhow::{Context, Error};
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
 use self::reader::{Matches, Scope};
-use super::destination::{replace_atomically, stdout_screen};
 use super::listing::{self, RowFilter};
+use super::local::destination::{replace_atomically, stdout_screen};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;

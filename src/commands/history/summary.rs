@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Error;
 
 use super::reader::{Matches, Scope};
-use crate::commands::destination::stdout_screen;
+use crate::commands::local::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::lock::{Entry, Query};
 use crate::output::{self, ProgressLine};

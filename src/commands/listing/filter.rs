@@ -4,7 +4,7 @@ use wildmatch::WildMatch;
 
 use super::former_keys::FormerKeys;
 use crate::cli::StatusArgs;
-use crate::commands::destination::stdout_screen;
+use crate::commands::local::destination::stdout_screen;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::records::Service;

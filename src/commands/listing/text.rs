@@ -5,7 +5,7 @@ use anyhow::Error;
 use super::filter::RowFilter;
 use super::reader::read_overview_with_output;
 use super::similar_keys::find_similar_key;
-use crate::commands::destination::stdout_screen;
+use crate::commands::local::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::records::Mark;
 use crate::views::status;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::spec::RunSpec;
 use crate::cli::RunOptions;
-use crate::commands::daily_mail::{DailyMail, MailRole};
+use crate::commands::local::daily_mail::{DailyMail, MailRole};
 use crate::lock::Key;
 use crate::output::Console;
 use crate::schedule::ScheduledStart;

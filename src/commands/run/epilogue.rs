@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use nix::libc::O_NONBLOCK;
 
-use crate::commands::refusal::{RefusalKind, Refused};
+use crate::commands::claim::refusal::{RefusalKind, Refused};
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::commands::daily_mail::{DailyMail, MailRole, REMARK};
+use crate::commands::local::daily_mail::{DailyMail, MailRole, REMARK};
 use crate::lock::Key;
 use crate::output::Console;
 use crate::store::Endpoint;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::commands::daily_mail::{DailyMail, MailRole, REMARK};
-use crate::commands::refusal::Refused;
+use crate::commands::claim::refusal::Refused;
+use crate::commands::local::daily_mail::{DailyMail, MailRole, REMARK};
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
 use crate::lock::Key;

@@ -16,6 +16,7 @@ mod setup;
 pub(super) mod simulated;
 mod skip;
 mod spec;
+mod variables;
 
 use std::time::Duration;
 
@@ -26,13 +27,14 @@ use self::broken_settings::mail_about_settings;
 pub(super) use self::broken_settings::role_for_broken_settings;
 use self::mail::RunMail;
 use self::outage::OutageAlarm;
-use self::runner::{Runner, job_variables};
+use self::runner::Runner;
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
+use self::variables::job_variables;
 use super::claim::ScheduledWait;
-use super::daily_mail::DailyMail;
-use super::nested::enclosing_lease;
-use super::refusal::RefusalKind;
+use super::claim::nested::enclosing_lease;
+use super::claim::refusal::RefusalKind;
+use super::local::daily_mail::DailyMail;
 use super::session::Session;
 use crate::cli::RunOptions;
 use crate::config;

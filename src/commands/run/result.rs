@@ -4,7 +4,7 @@ use nix::libc;
 
 use super::observer::FailedStep;
 use super::spec::RunSpec;
-use crate::commands::daily_mail::{MailRole, REMARK};
+use crate::commands::local::daily_mail::{MailRole, REMARK};
 use crate::exit::{Exit, Status};
 use crate::job::outcome::{Outcome, Unstarted};
 use crate::job::supervisor::Supervisor;

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use crate::commands::daily_mail::{self, DailyMail};
+use crate::commands::local::daily_mail::{self, DailyMail};
 use crate::config::Settings;
 use crate::job::outcome::{JobLease, Outcome};
 use crate::job::supervisor::{RunPlan, Supervisor};

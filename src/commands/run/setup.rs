@@ -5,7 +5,7 @@ use anyhow::{Context, Error};
 
 use super::full_history::FullHistoryWarning;
 use super::spec::RunSpec;
-use crate::commands::host;
+use crate::commands::local::host;
 use crate::config::{self, Settings};
 use crate::job::capture::Capture;
 use crate::job::guard::Guard;

@@ -6,8 +6,8 @@
 use std::fs;
 use std::os::unix::fs::FileTypeExt as _;
 
-use crate::commands::daily_mail::{DailyMail, MailRole};
-use crate::commands::refusal::{RefusalKind, Refused};
+use crate::commands::claim::refusal::{RefusalKind, Refused};
+use crate::commands::local::daily_mail::{DailyMail, MailRole};
 use crate::crontab::{SkipHazard, find_skip_hazard};
 use crate::exit::Status;
 use crate::lock::Key;

@@ -9,7 +9,7 @@ use super::epilogue::Epilogue;
 use super::mail::RunMail;
 use crate::cli::{KillModeArg, LeftoversArg, RunOptions, StrayWord, TriggerArg};
 use crate::commands::claim::Claim;
-use crate::commands::refusal::{Refused, RefusedStart};
+use crate::commands::claim::refusal::{Refused, RefusedStart};
 use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::has_date_test;

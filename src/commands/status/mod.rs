@@ -1,5 +1,7 @@
 //! `dblock status`: locks and their holders. Read-only.
 
+mod watch;
+
 mod monitoring;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +12,7 @@ use super::listing::{
     self, FormerKeys, RowFilter, for_each_page, for_each_row, schedules, waiters,
 };
 use super::session::Session;
-use super::watch::watch;
+use super::status::watch::watch;
 use crate::cli::StatusArgs;
 use crate::exit::{Exit, Status};
 use crate::health::Fleet;

@@ -9,8 +9,8 @@ use super::roles::{FILTERS, may_be_test};
 use super::script::{ScriptFile, read_scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test_operator_position;
-use crate::crontab::read::comments::Marker;
 use crate::crontab::read::command::random_delay;
+use crate::crontab::read::comments::Marker;
 use crate::crontab::read::dated_job::DatedJob;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
@@ -175,7 +175,8 @@ fn doubt_about_own_test(job: &JobLine<'_>) -> Option<Doubt> {
     }
 
     // A date test that will stand in front of the lock cannot use up a run.
-    let after_delay = random_delay(&job.tokens).map_or(0, |it| job.tokens[it.token_count].span.start);
+    let after_delay =
+        random_delay(&job.tokens).map_or(0, |it| job.tokens[it.token_count].span.start);
     if let Some(dated) = DatedJob::parse(&job.command[after_delay..])
         && let Ok(Some(starts)) = Times::from_job(job)
         && starts.on_tested_days(job, dated.days).is_some()

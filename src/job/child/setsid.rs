@@ -5,13 +5,14 @@
 
 use std::fs::{self, File};
 use std::io::Read as _;
+use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{iter, thread};
 
 use nix::unistd::{Pid, getpid};
 
 use super::launch::{JobSpec, find_program};
+use crate::system::clock;
 use crate::system::processes::{self, Entry};
 
 /// How much of a script is searched for a call of setsid.
@@ -41,7 +42,7 @@ pub(super) fn find_successor(leader: Pid, spec: &JobSpec) -> Option<Pid> {
         if !orphans().any(is_leaving) {
             break;
         }
-        thread::sleep(POLL_INTERVAL);
+        clock::pause(POLL_INTERVAL);
     }
 
     // Any daemons that a script has started before are older.
@@ -84,7 +85,9 @@ fn all_calls_fork(words: &[&str]) -> Option<bool> {
 /// Splits a script roughly into words, and leaves out the lines that are comments.
 fn split_script(script: &str) -> Vec<&str> {
     let is_separator = |c: char| c.is_whitespace() || "\"'\\;&|()".contains(c);
-    let code = script.lines().filter(|it| !it.trim_start().starts_with('#'));
+    let code = script
+        .lines()
+        .filter(|it| !it.trim_start().starts_with('#'));
     code.flat_map(|line| line.split(is_separator))
         .filter(|word| !word.is_empty())
         .collect()

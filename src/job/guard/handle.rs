@@ -250,7 +250,9 @@ impl Guard {
                 Ok(Some(GuardMessage::Report(report))) => {
                     self.unanswered = None;
                     match &report {
-                        Report::Started(leader) | Report::Detached { leader, .. } => self.leader = Some(Pid::from_raw(*leader)),
+                        Report::Started(leader) | Report::Detached { leader, .. } => {
+                            self.leader = Some(Pid::from_raw(*leader))
+                        }
                         Report::Ended(_) => self.ended = true,
                         Report::Gone => self.duty = Duty::None,
                         _ => {}

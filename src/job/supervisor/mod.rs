@@ -1,7 +1,7 @@
 //! The state machine of a run, from the grant to the end. Pure.
 //!
 //! It receives events, timestamped on the boot-time clock, and returns the actions to carry out.
-//! It does no I/O, starts nothing and reads no clock; `commands/run/runner.rs` executes the
+//! It does no I/O, starts nothing and reads no clock; `commands/run/runner/mod.rs` executes the
 //! actions. Whatever the events and their order:
 //!
 //! - The job starts only on a lease with more than half of its TTL left.

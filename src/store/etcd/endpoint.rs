@@ -1,7 +1,7 @@
 //! The settings of etcd.
 
 use super::server::EtcdBackend;
-use crate::store::endpoint::Driver;
+use crate::store::contract::endpoint::Driver;
 use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
 use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Places, UrlError, UrlFields};

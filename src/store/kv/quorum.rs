@@ -22,9 +22,9 @@ use crate::problem::problem;
 use crate::records::Mark;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
+use crate::store::contract::finding::PERSISTENCE_CHECK;
 use crate::store::contract::{Admin, History, Link, Locks, Records};
 use crate::store::contract::{Amendment, Rule, RuleAnswer};
-use crate::store::finding::PERSISTENCE_CHECK;
 use crate::store::queue::Queue;
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Released,

@@ -3,7 +3,7 @@
 use super::database::{Database, URL};
 use super::store::MysqlStore;
 use super::{locks, schema};
-use crate::store::endpoint::Driver;
+use crate::store::contract::endpoint::Driver;
 use crate::store::net::{ServerAddress, ServerEndpoint, SqlAccess};
 use crate::store::{Capabilities, Endpoint, Fields, UrlError};
 

@@ -3,7 +3,7 @@
 use super::database::Database;
 use super::store::PostgresStore;
 use super::{locks, schema, url};
-use crate::store::endpoint::Driver;
+use crate::store::contract::endpoint::Driver;
 use crate::store::net::{ServerEndpoint, SqlAccess};
 use crate::store::{Capabilities, Endpoint, Fields, UrlError};
 

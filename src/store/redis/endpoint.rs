@@ -7,7 +7,7 @@ use super::server::RedisBackend;
 use crate::durations::duration;
 use crate::lock::Ttl;
 use crate::store::Field::{Database, Replicas, Settle};
-use crate::store::endpoint::Driver;
+use crate::store::contract::endpoint::Driver;
 use crate::store::kv::{KvStore, Quorum};
 use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
 use crate::store::{

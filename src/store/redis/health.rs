@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::problem::problem;
-use crate::store::finding::PERSISTENCE_CHECK;
+use crate::store::contract::finding::PERSISTENCE_CHECK;
 use crate::store::net::{Dial, Server};
 use crate::store::{Finding, StoreError, WRITABLE};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Connection;
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Query, Skip, Skips, millis};
 use crate::store::contract::History;
-use crate::store::history::HostMatch;
+use crate::store::contract::history::HostMatch;
 use crate::store::{HistoryPage, Result, RunContext, Span, StoreError};
 
 impl Connection {

@@ -10,7 +10,7 @@ use crate::lock::{
     Skips, Token, Waiter,
 };
 use crate::problem::{Advice, problem};
-use crate::store::error::{Result, StoreError};
+use crate::store::contract::error::{Result, StoreError};
 
 /// The value of a column. A text protocol sends numbers as text, too.
 pub(crate) enum Datum<'a> {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use crate::lock::{Grant, Key, Owner, Row, SERVICE_SLOT, schedule_slots, to_millis};
-use crate::store::history::HostMatch;
+use crate::store::contract::history::HostMatch;
 
 /// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]

@@ -31,7 +31,7 @@ mod store;
 mod tables;
 mod upgrade;
 
-pub(super) use super::error::Result;
+pub(super) use super::contract::error::Result;
 pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, and_in_slots_sql, into_clause, join};
 pub(super) use optional_columns::OptionalColumn;

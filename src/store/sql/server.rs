@@ -261,7 +261,6 @@ pub(crate) fn contest_if_rival_locked(
 
 /// Converts an error that follows the commit of an attempt. The slot may be ours, so the caller
 /// has to treat the outcome as unknown.
-#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 pub(crate) fn error_after_grant(error: StoreError) -> StoreError {
     StoreError::Unavailable(error.into())
 }

@@ -18,9 +18,9 @@ use crate::records::Mark;
 use crate::schedule;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient};
+use crate::store::contract::history::HostMatch;
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
 use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
-use crate::store::history::HostMatch;
 use crate::store::{HistoryPage, Result, Retention, RunContext, RunCounts, Span};
 
 /// What goes into the transaction of a release, so that the end of a run takes one commit.

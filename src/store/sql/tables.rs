@@ -8,7 +8,7 @@ use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use super::optional_columns::read_context;
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, Waiter};
-use crate::store::history::{HostMatch, sorted_entries};
+use crate::store::contract::history::{HostMatch, sorted_entries};
 use crate::store::{
     Finding, GROWTH_CHECK, HistoryPage, Page, Result, Retention, RunContext, RunCounts,
     SWEEP_BATCH_SIZE, Span, Swept, TRIMMING_CHECK,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::store::SqliteStore;
 use crate::problem::problem;
-use crate::store::endpoint::Driver;
+use crate::store::contract::endpoint::Driver;
 use crate::store::{
     Backend, Capabilities, Endpoint, Feature, Field, Fields, Limits, UrlError, UrlFields,
 };

@@ -21,9 +21,9 @@ use crate::lock::{
 use crate::records::{self, Mark};
 use crate::schedule;
 use crate::store::Declarations;
+use crate::store::contract::history::HostMatch;
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
 use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
-use crate::store::history::HostMatch;
 use crate::store::queue::QueueStep;
 use crate::store::sql::{KEYS_PER_CALL, Result, Tables};
 use crate::store::{

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::server::ZooKeeperBackend;
-use crate::store::endpoint::Driver;
+use crate::store::contract::endpoint::Driver;
 use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
 use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Places, UrlError, UrlFields};

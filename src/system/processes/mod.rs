@@ -35,6 +35,6 @@ pub(crate) use self::tree::{
 pub use self::tree::{children, descendants};
 pub use self::waiting::Ended;
 pub(super) use self::waiting::check_waitid_support;
-pub(crate) use self::waiting::{has_ended, 
-    Fate, Question, ask, dead_child, has_dead_child, has_living_child, reap,
+pub(crate) use self::waiting::{
+    Fate, Question, ask, dead_child, has_dead_child, has_ended, has_living_child, reap,
 };

@@ -62,7 +62,9 @@ fn the_lock_lasts_until_the_groups_before_and_after_setsid_are_empty() {
 #[test]
 fn the_job_is_the_first_process_for_a_pause_and_a_gentle_stop() {
     let store = TestStore::embedded();
-    let run = store.run("k").args(["--kill-mode", "mixed", "--", "setsid"]);
+    let run = store
+        .run("k")
+        .args(["--kill-mode", "mixed", "--", "setsid"]);
     let mut running = run.args(["sh", "-c", "echo $$; exec sleep 60"]).start();
     let job = running.job();
 
@@ -99,7 +101,13 @@ fn a_job_that_is_killed_is_reported_as_killed() {
 fn an_explicit_fork_still_detaches_the_program() {
     let script = "exec setsid --fork sleep 60 >/dev/null 2>&1";
     for command in [
-        &["setsid", "--fork", "sh", "-c", "exec sleep 60 >/dev/null 2>&1"][..],
+        &[
+            "setsid",
+            "--fork",
+            "sh",
+            "-c",
+            "exec sleep 60 >/dev/null 2>&1",
+        ][..],
         &["sh", "-c", script],
         &["sh", "start.sh"],
     ] {

@@ -189,7 +189,9 @@ fn pagerduty() {
     }
     let output = payload["custom_details"]["output"].as_str();
     assert_eq!(output.map(str::trim), Some(r"C:\new"));
-    host.call("dblock resolve report --reason done").run().code(0);
+    host.call("dblock resolve report --reason done")
+        .run()
+        .code(0);
     let resolve = event();
     assert_eq!(
         [&resolve["event_action"], &resolve["dedup_key"]],

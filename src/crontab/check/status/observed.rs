@@ -193,7 +193,13 @@ impl Search<'_> {
         Some(())
     }
 
-    fn add_step(&mut self, command: &[ShellToken], and_or: &AndOr<'_>, script: Script<'_>, context: Context) {
+    fn add_step(
+        &mut self,
+        command: &[ShellToken],
+        and_or: &AndOr<'_>,
+        script: Script<'_>,
+        context: Context,
+    ) {
         let steps = parse_steps(command);
         let work = match &steps[..] {
             [cd] if cd.is_one_of("cd") && precedes_work(command, and_or) => Some(cd),

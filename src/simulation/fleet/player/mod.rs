@@ -29,7 +29,7 @@ use self::state::{Backup, Launch, Process};
 use super::cron;
 use super::log::{Command, Log, Starter};
 use super::scenario::{Event, Job, Lockout, Scenario, host_name, words, zone};
-use crate::commands::simulated::execute;
+use crate::commands::start::simulated::execute;
 use crate::lock::Now;
 use crate::store::StoreError;
 use crate::store::simulated::{Connection, Database, route_to};

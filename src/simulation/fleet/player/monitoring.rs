@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::state::Launch;
 use super::{Happening, Player};
-use crate::commands::simulated::execute;
+use crate::commands::start::simulated::execute;
 use crate::simulation::fleet::log::{
     Mail, Notification, Round, Sender, SimulatedRunState, Starter,
 };

@@ -1,11 +1,11 @@
 //! A `dblock run`: the real acquisition and supervisor, in place of `lease/obtain.rs` and
-//! `commands/run/runner.rs`. The store answers at once.
+//! `commands/run/runner/mod.rs`. The store answers at once.
 
 use std::collections::VecDeque;
 
 use super::state::{Launch, Process, Stage};
 use super::{Happening, Player};
-use crate::commands::simulated::start_run;
+use crate::commands::start::simulated::start_run;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::{Action, Event, Supervisor};

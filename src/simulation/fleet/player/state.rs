@@ -1,6 +1,6 @@
 //! What the player keeps about processes and backups.
 
-use crate::commands::simulated::SimulatedRun;
+use crate::commands::start::simulated::SimulatedRun;
 use crate::job::supervisor::Supervisor;
 use crate::lease::acquire::{Acquisition, Granted};
 use crate::lease::call::Reply;

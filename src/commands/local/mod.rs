@@ -1,0 +1,6 @@
+//! What commands check, remember and write on this host, without the store.
+
+pub(super) mod daily_mail;
+pub(super) mod destination;
+pub(super) mod host;
+pub(super) mod state_file;

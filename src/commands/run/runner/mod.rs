@@ -1,0 +1,469 @@
+//! A job under its lease: executes the actions of [`crate::job::supervisor`].
+
+mod finish;
+mod job_control;
+
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
+
+use super::delivery::Delivery;
+use super::observer::Observer;
+use super::result::RunResult;
+use super::service::ServiceReporter;
+use super::setup::Setup;
+use super::spec::RunSpec;
+use super::variables::job_variables;
+use crate::config::Settings;
+use crate::job::guard::Report;
+use crate::job::lease_file::LeaseFacts;
+use crate::job::nesting::{self, OuterLease};
+use crate::job::outcome::{Outcome, StartFault};
+use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
+use crate::lease::acquire::Granted;
+use crate::lease::call::{Call, Reply};
+use crate::lease::events::Incoming;
+use crate::lock::{End, Entry, Owner};
+use crate::output::{self};
+use crate::schedule::{ScheduleState, ScheduledStart};
+use crate::store::{Released, RunContext};
+use crate::system::clock::Tick;
+use crate::system::processes::Ended;
+use crate::system::signals::Sig;
+use crate::system::{clock, signals};
+use crate::views::DueTimes;
+
+/// How often to check the processes of a job whose guard has died.
+const POLL: Duration = Duration::from_millis(20);
+
+/// A grant that takes no longer than this counts as immediate.
+const IMMEDIATE_GRANT: Duration = Duration::from_millis(20);
+
+/// How long a service manager may take to signal all processes of a unit.
+const SHUTDOWN_SPREAD: Duration = Duration::from_millis(100);
+
+pub(super) struct Runner<'a> {
+    spec: &'a RunSpec,
+    setup: Setup,
+    record: LeaseFacts,
+    /// When the granted request was sent.
+    sent: Tick,
+    /// Earlier attempts that may have left a row.
+    former: Vec<Owner>,
+    waited: Duration,
+    granted_at: Tick,
+    gone_at: Option<Tick>,
+    renewals: u64,
+    /// Why the guard was asked to name the survivors.
+    survivors_to_report: Option<Survivors>,
+    delivery: Delivery,
+    /// Exists if the job is a script that hides the status of a step.
+    observer: Option<Observer>,
+    /// The events that arrived before the supervisor began.
+    deferred: Vec<Incoming>,
+    /// What the history gets for a scheduled, a failed or a stopped run.
+    context: RunContext,
+    is_history_full: bool,
+    service: Option<ServiceReporter>,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) fn new(
+        spec: &'a RunSpec,
+        mut setup: Setup,
+        granted: Granted,
+        waited: Duration,
+        settings: &Settings,
+    ) -> Self {
+        let grant = granted.grant;
+        let took = output::format_exact_duration(waited);
+        setup.console.info(&format_args!(
+            "\"{}\" granted with token {} to owner {} in {took}",
+            grant.key, grant.token, grant.owner
+        ));
+
+        let service = if spec.claim.is_service {
+            let host = setup.claimant.host.clone();
+            Some(ServiceReporter::new(
+                settings,
+                spec.plan,
+                grant.clone(),
+                host,
+                setup.console,
+            ))
+        } else {
+            None
+        };
+
+        Self {
+            service,
+            observer: None,
+            deferred: Vec::new(),
+            context: spec.context(setup.scheduled_start.as_ref()),
+            delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
+            spec,
+            setup,
+            record: LeaseFacts {
+                slots: spec.claim.terms.slots,
+                ttl: spec.claim.ttl.get(),
+                fence: settings.endpoint.fence(&grant),
+                table: settings.endpoint.table(),
+                grant,
+            },
+            sent: granted.sent,
+            former: granted.former,
+            waited,
+            granted_at: clock::now(),
+            gone_at: None,
+            renewals: 0,
+            survivors_to_report: None,
+            is_history_full: false,
+        }
+    }
+
+    /// A scheduled job is observed. So is its command without `--every`, whose success would clear
+    /// the job's failure. Any other run keeps the status of its command, as under flock(1).
+    fn choose_observer(&mut self) -> io::Result<Option<Observer>> {
+        if let Some(start) = &self.setup.scheduled_start {
+            return Ok(Observer::new(self.spec, start.period()));
+        }
+        // Most commands have nothing to observe, and so need no further call to the store.
+        if Observer::new(self.spec, Duration::MAX).is_none() {
+            return Ok(None);
+        }
+
+        Ok(match self.read_schedule()? {
+            Some(state) if state.job.is_own_command(&self.setup.claimant) => {
+                let start = ScheduledStart::starting_at(state.job.every(), clock::host_time());
+                Observer::new(self.spec, start.period())
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the key's schedule, if it has one and the store answers before the first renewal is due.
+    fn read_schedule(&mut self) -> io::Result<Option<Box<ScheduleState>>> {
+        let until = self.sent + self.spec.plan.lease.timeline.call_timeout();
+        let events = &mut self.setup.events;
+        events.send_call(Call::ReadSchedule(self.record.grant.key.clone()));
+
+        let mut answer = None;
+        while answer.is_none() && clock::now() < until && !has_stop_signal(&self.deferred) {
+            for incoming in events.wait(Some(until), None)? {
+                match incoming.reply() {
+                    Some(Reply::ScheduleRead(read)) => answer = Some(read.clone()),
+                    _ => self.deferred.push(incoming),
+                }
+            }
+        }
+        Ok(answer.and_then(Result::ok).flatten())
+    }
+
+    /// Executes the supervisor's actions and passes it the events, until it finishes the run.
+    fn supervise(&mut self) -> io::Result<(Outcome, RunResult)> {
+        let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
+        let mut actions = VecDeque::from(first);
+        loop {
+            self.setup
+                .lease_file
+                .publish(&self.record, machine.job_lease());
+
+            // An action can cause an event at once, as a failed start does. The supervisor gets
+            // that event before the next action is executed.
+            let mut events = Vec::new();
+            while let Some(action) = actions.pop_front() {
+                if let Action::Finish(outcome) = action {
+                    let result = self.job_result(&outcome, &machine);
+                    return Ok((outcome, result));
+                }
+                if let Some(event) = self.execute(action, &machine) {
+                    events.push(event);
+                    break;
+                }
+            }
+
+            let mut incoming = if events.is_empty() {
+                self.wait(&machine)?
+            } else {
+                Vec::new()
+            };
+
+            // Read the clock before the guard's reports. If dblock is suspended after this line,
+            // the supervisor must get the reports from that pause before it sees the later time.
+            let now = clock::now();
+            // The reports come first: they happened before dblock woke up.
+            for report in self.setup.guard.reports() {
+                if let Some(event) = self.on_report(report) {
+                    events.push(event);
+                }
+            }
+
+            let ended = job_end(&events);
+            if let Some(ended) = ended {
+                // A signal may have arrived after the wait returned, but before the job ended.
+                incoming.extend(self.setup.events.pending_signals());
+                if machine.runs_without_stop_request() && was_ended_by_sigterm(ended) {
+                    self.await_stop_signal(&mut incoming)?;
+                }
+            }
+            events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
+
+            actions.extend(machine.handle_all(events, now));
+            if let Some(service) = &mut self.service {
+                service.observe(ended, &machine);
+            }
+        }
+    }
+
+    /// Waits for a signal, the store, the guard, or the supervisor's next deadline.
+    fn wait(&mut self, machine: &Supervisor) -> io::Result<Vec<Incoming>> {
+        if !self.deferred.is_empty() {
+            return Ok(std::mem::take(&mut self.deferred));
+        }
+
+        let poll_at = self.setup.guard.must_look().then(|| clock::now() + POLL);
+        let until = [machine.wake_at(), poll_at].into_iter().flatten().min();
+        self.setup.events.wait(until, self.setup.guard.socket())
+    }
+
+    /// Waits a moment for the signal of a shutdown, which may reach the job before dblock.
+    fn await_stop_signal(&mut self, incoming: &mut Vec<Incoming>) -> io::Result<()> {
+        let until = clock::now() + SHUTDOWN_SPREAD;
+        while !has_stop_signal(incoming) && clock::now() < until {
+            incoming.extend(self.setup.events.wait(Some(until), None)?);
+        }
+        Ok(())
+    }
+
+    fn on_incoming(&mut self, incoming: Incoming) -> Option<Event> {
+        match incoming {
+            Incoming::Signal(Sig::Child) | Incoming::Readable => None,
+            Incoming::Signal(sig) => Some(Event::Signal(sig)),
+            Incoming::Answer(answer) => {
+                if let Reply::Released(Ok(Released::Released)) = answer.reply {
+                    let key = &self.record.grant.key;
+                    self.setup.console.info(&format_args!("\"{key}\" released"));
+                }
+                self.setup
+                    .console
+                    .report_connection(answer.connected.as_ref());
+                self.is_history_full |= answer.is_history_full;
+                Some(Event::Answer(answer.sent, answer.reply))
+            }
+            Incoming::Timer => Some(Event::Timer),
+        }
+    }
+
+    fn on_report(&mut self, report: Report) -> Option<Event> {
+        if let Report::NotStarted(_) | Report::Left | Report::Gone = report {
+            // Signals such as Ctrl-C now reach dblock, which forwards them to the job's remaining processes.
+            self.take_terminal_back();
+        }
+
+        Some(match report {
+            Report::Ready => return None,
+            Report::Started(_) => {
+                if let Some(service) = &mut self.service {
+                    service.start_reporting();
+                }
+                Event::Started
+            }
+            Report::Detached { former, .. } => {
+                // The job is in another session now, so the keyboard's signals have to reach dblock.
+                if let Some(terminal) = &self.setup.terminal {
+                    terminal.take_back(Some(nix::unistd::Pid::from_raw(former)));
+                }
+                return None;
+            }
+            Report::NotStarted(fault) => Event::NotStarted(fault),
+            // The job stopped because it needs the terminal, which dblock now has. This happens
+            // after `fg`, because a shell sends no signal to a background job that is running.
+            Report::Stopped(Some(number))
+                if signals::lacks_terminal(number) && self.hand_terminal_over() =>
+            {
+                self.setup.guard.forward(Sig::Cont);
+                return None;
+            }
+            Report::Stopped(by_terminal) => Event::JobStopped(by_terminal),
+            Report::Continued => Event::JobContinued,
+            Report::Interrupted(number) => Event::JobInterrupted(number),
+            Report::Ended(ended) => Event::JobEnded(ended),
+            Report::Left => {
+                if let Some(service) = &mut self.service {
+                    service.note_leftover_processes();
+                }
+                Event::JobLeft
+            }
+            Report::Expired => Event::GuardExpired,
+            Report::Survivors(pids) => {
+                let why = self.survivors_to_report.take()?;
+                let key = &self.record.grant.key;
+                self.setup.console.report_survivors(key, why, &pids);
+                return None;
+            }
+            Report::Gone => {
+                self.gone_at = Some(clock::now());
+                Event::JobGone
+            }
+            Report::Dead => Event::GuardDied,
+        })
+    }
+
+    /// Returns the event that the action causes at once, if any.
+    fn execute(&mut self, action: Action, machine: &Supervisor) -> Option<Event> {
+        let grant = &self.record.grant;
+        let events = &self.setup.events;
+
+        match action {
+            Action::Start(deadline) => {
+                if let Err(fault) = self.start_job(deadline) {
+                    return Some(Event::NotStarted(fault));
+                }
+            }
+            Action::Extend(deadline) => self.setup.guard.extend(deadline),
+            Action::Renew => events.send_call(Call::Renew(grant.clone(), self.spec.claim.ttl)),
+            Action::Peek(deadline) => events.send_call(Call::Peek(grant.clone(), deadline)),
+            Action::Release(end) => self.release(end, machine),
+            Action::ForgetRefusals => events.send_call(Call::ForgetRefusals),
+            Action::Forward(Sig::Cont) | Action::Resume => {
+                self.hand_terminal_over();
+                self.setup.guard.forward(Sig::Cont);
+            }
+            Action::Forward(sig) => self.setup.guard.forward(sig),
+            Action::StopFirst(sig) => self.setup.guard.stop_first_process(sig),
+            Action::Terminate(scope) => self.setup.guard.terminate(scope),
+            Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_timeout()),
+            Action::ReportSurvivors(why) => {
+                self.survivors_to_report = Some(why);
+                self.setup.guard.name_survivors();
+            }
+            Action::StopSelf => {
+                return self.suspend_with_job(|| signals::stop_self(Sig::Tstp.number()));
+            }
+            Action::StopGroup(number) => {
+                return self.suspend_with_job(|| signals::stop_group(number));
+            }
+            Action::ContinueGroup => signals::continue_group(),
+            Action::SignalGroup(number) => signals::send_to_group(number),
+            Action::Say(note) => {
+                if let Note::Renewed(_) = note {
+                    self.renewals += 1;
+                }
+                self.setup.console.print_note(&grant.key, &note);
+            }
+            Action::Record(outcome) => {
+                let entry = self.history_entry(&outcome, machine);
+                self.setup.events.send_call(Call::Record(entry));
+            }
+            // `supervise` returns when it sees this action.
+            Action::Finish(_) => {}
+        }
+        None
+    }
+
+    fn release(&mut self, end: End, machine: &Supervisor) {
+        let entry = machine
+            .outcome()
+            .map(|outcome| self.history_entry(outcome, machine));
+
+        let grant = &self.record.grant;
+        let events = &self.setup.events;
+        events.remove_stray_rows(&grant.key, std::mem::take(&mut self.former));
+
+        let start = self.setup.scheduled_start.as_ref();
+        events.send_call(
+            self.spec
+                .release_call(grant, end, entry, start, &self.context),
+        );
+    }
+
+    fn start_job(&mut self, deadline: Tick) -> Result<(), StartFault> {
+        // `Setup::prepare` handles an immediate start without a terminal. After a wait, check again,
+        // because the shell may have exited.
+        if self.setup.terminal.is_some() || self.waited > IMMEDIATE_GRANT {
+            self.orphan_job_group_if_ours_is_orphaned();
+        }
+
+        let place = self.setup.lease_file.location();
+        let mut held = self.setup.outers.clone();
+        held.push(OuterLease {
+            key: self.record.grant.key.clone(),
+            owner: self.record.grant.owner.clone(),
+            place: Some(*place),
+        });
+
+        let mut variables = job_variables(self.spec, &self.record, place);
+        variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
+        for (name, value) in
+            DueTimes::from_start(self.setup.scheduled_start.as_ref()).env_variables()
+        {
+            variables.push((name.to_owned(), value));
+        }
+
+        let scope = self.spec.plan.scope();
+        let arguments = self.observer.as_ref().map(Observer::arguments);
+        self.setup
+            .guard
+            .start_with_scope(variables, arguments, deadline, scope)
+    }
+
+    fn job_result(&mut self, outcome: &Outcome, machine: &Supervisor) -> RunResult {
+        let result = RunResult::new(self.spec, outcome, machine);
+        let failure = self.observer.as_mut().and_then(Observer::first_failure);
+        match failure {
+            Some(step) if result.succeeded => result.with_failed_step(&self.spec.claim.key, &step),
+            _ => result,
+        }
+    }
+
+    /// Returns the run's entry for the history, and completes the records that go with it.
+    fn history_entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
+        let job_result = self.job_result(outcome, machine);
+        if job_result.succeeded {
+            // Keep this wait short, because the release must still reach the store before the lease
+            // expires.
+            let limit = self.spec.plan.lease.timeline.call_timeout() / 4;
+            self.delivery.await_confirmation(limit);
+        }
+
+        let result = job_result.with_output_loss(self.delivery.describe_loss());
+        result.record_end_in(&mut self.context, self.setup.scheduled_start.as_mut());
+
+        let grant = self.record.grant.clone();
+        let claimant = self.setup.claimant.clone();
+        Box::new(Entry {
+            waited: Some(self.waited),
+            held: self.time_held(),
+            renewals: self.renewals,
+            ..result.history_entry(self.spec, outcome, grant, claimant)
+        })
+    }
+
+    /// Returns the time from the grant to the end of the job, or until now.
+    fn time_held(&self) -> Duration {
+        self.gone_at.unwrap_or_else(clock::now) - self.granted_at
+    }
+}
+
+fn job_end(events: &[Event]) -> Option<Ended> {
+    events.iter().find_map(|event| match event {
+        Event::JobEnded(ended) => Some(*ended),
+        _ => None,
+    })
+}
+
+fn has_stop_signal(incoming: &[Incoming]) -> bool {
+    incoming
+        .iter()
+        .filter_map(Incoming::signal)
+        .any(Sig::asks_to_stop)
+}
+
+/// Returns whether a job was killed by SIGTERM, or exited with 143, which is how a shell reports SIGTERM.
+fn was_ended_by_sigterm(ended: Ended) -> bool {
+    let number = Sig::Term.number();
+    match ended {
+        Ended::Signaled(signal) => signal == number,
+        Ended::Exited(status) => i32::from(status) == 128 + number,
+    }
+}

@@ -1,0 +1,82 @@
+//! How the fleet simulation starts a command on a simulated host. It exists only in tests.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use clap::FromArgMatches as _;
+
+use super::dispatch;
+use crate::cli::{self, Invocation, StoreArgs};
+pub(crate) use crate::commands::run::simulated::SimulatedRun;
+use crate::commands::session::Session;
+use crate::config::{Settings, Sources};
+use crate::exit::Exit;
+use crate::system::simulated::with_host;
+
+thread_local! {
+    /// Caches parsed command lines. Cron repeats its lines, and parsing one takes longer than running it.
+    static PARSED: RefCell<HashMap<Vec<String>, Arc<Invocation>>> = RefCell::default();
+    /// Caches the settings by URL, because reading them is slow too.
+    static SETTINGS: RefCell<HashMap<String, Arc<Settings>>> = RefCell::default();
+}
+
+/// Runs a command that needs no process and waits for no other. `words` begin with `dblock`.
+pub(crate) fn execute(words: &[String]) -> Exit {
+    let invocation = &*parse(words);
+    dispatch::execute(invocation, session(invocation))
+        .unwrap_or_else(|error| dispatch::report_error(&error, invocation, ""))
+}
+
+/// Begins a `dblock run`.
+pub(crate) fn start_run(words: &[String]) -> SimulatedRun {
+    let invocation = &*parse(words);
+    let Invocation::Run(args) = invocation else {
+        panic!("{words:?} is no run");
+    };
+    SimulatedRun::new(session(invocation), args)
+}
+
+fn session(invocation: &Invocation) -> Session {
+    let url = with_host(|host| host.url.clone()).expect("a simulated host");
+    let read = |url: &String| {
+        // No file of this machine is read.
+        let args = StoreArgs {
+            url: Some(url.into()),
+            config: Some("/dev/null".into()),
+            no_defaults: true,
+            ..StoreArgs::default()
+        };
+        Arc::new(
+            Sources::new(&args)
+                .settings()
+                .expect("settings")
+                .expect("a store"),
+        )
+    };
+    let settings =
+        SETTINGS.with_borrow_mut(|known| known.entry(url).or_insert_with_key(read).clone());
+    Session::new(invocation, Sources::new(&StoreArgs::default())).with_settings(settings)
+}
+
+fn parse(words: &[String]) -> Arc<Invocation> {
+    const REMEMBERED: usize = 1000;
+    PARSED.with_borrow_mut(|known| {
+        if let Some(parsed) = known.get(words) {
+            return parsed.clone();
+        }
+        let matches = cli::command_for(&words[1]).try_get_matches_from(words);
+        let matches = matches.unwrap_or_else(|error| panic!("{words:?}: {error}"));
+        let mut invocation = Invocation::from_arg_matches(&matches).expect("a command");
+        if let Invocation::Run(run) = &mut invocation {
+            run.check(words)
+                .unwrap_or_else(|error| panic!("{words:?}: {error}"));
+        }
+        if known.len() == REMEMBERED {
+            known.clear();
+        }
+        let parsed = Arc::new(invocation);
+        known.insert(words.to_vec(), parsed.clone());
+        parsed
+    })
+}
