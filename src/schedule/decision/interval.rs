@@ -25,10 +25,14 @@ impl ScheduledJob {
         done_row: Option<&Holder>,
         waited: Duration,
     ) -> Option<Pause> {
+        // Only a run stores a longer interval. If it were skipped, the job would be overdue by the old one.
+        let is_lengthened = start.period() > self.records.interval;
+
         // The records outlast the `done` row, which expires, and which any other run of the key replaces.
         let by_records = self
             .records
             .success_begin()
+            .filter(|_| !is_lengthened)
             .map(|run| pause_after(run, start));
         let by_row = done_row.map(|row| self.pause_by_done_row(row, start));
 
@@ -85,8 +89,8 @@ fn shortest_pause(was_manual: bool, start: &ScheduledStart) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::decision::due::MINUTE;
-    use crate::schedule::fixtures::{TestKey, exited, interval, lease, now};
+    use crate::schedule::decision::due::{Every, MINUTE};
+    use crate::schedule::fixtures::{TestKey, at, exited, interval, lease, now};
     use crate::schedule::{Trigger, record_run_end};
 
     /// Returns the first minute at which `next` runs an hourly job again, after a success that was invoked at
@@ -134,6 +138,12 @@ mod tests {
         manual.trigger = Trigger::Terminal;
         assert_eq!(end_of_pause(&manual, 0, &interval(600)), Some(605));
         assert_eq!(end_of_pause(&manual, 0, &manual), Some(630));
+    }
+
+    #[test]
+    fn the_first_start_with_a_longer_interval_runs_the_job() {
+        let longer = ScheduledStart::starting_at(Every::Interval(120 * MINUTE), at(600));
+        assert_eq!(end_of_pause(&interval(600), 0, &longer), Some(600));
     }
 
     #[test]
