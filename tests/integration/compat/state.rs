@@ -69,7 +69,7 @@ pub(super) fn an_alert_is_sent_once(pairing: Pairing) {
         assert_notifies(first, "FAILING");
         second.ok("alert").stdout("").quiet();
 
-        second.assert_runs("-k k --every 1h");
+        second.assert_runs("-k k --every 1h --tries 2");
         assert_notifies(second, "RECOVERED from FAILING");
         first.ok("alert").stdout("").quiet();
     });
@@ -79,7 +79,8 @@ pub(super) fn an_alert_is_sent_once(pairing: Pairing) {
 pub(super) fn a_retired_job_stays_recovered(pairing: Pairing) {
     pairing.old_then_new(|old, new| {
         for host in [old, new] {
-            host.call("run -k k --every 1h false").run().code(1);
+            let line = "run -k k --every 1h --tries 2 false";
+            host.call(line).run().code(1);
         }
         assert!(old.ok("alert").text().contains("FAILING"));
         new.ok("retire k");
@@ -161,12 +162,18 @@ pub(super) fn cancelled_runs_cause_no_contradictions(pairing: Pairing) {
 
 /// Whoever comes first reports a change, or leaves it to the other. Neither takes it back.
 pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
-    let changes = [("--every 1h false", "k: FAILING"), ("true", "k: RECOVERED")];
+    // Without --every, the success leaves the due time open for the next failure.
+    let changes = [
+        ("--every 1h --tries 3", 1, "k: FAILING"),
+        ("", 0, "k: RECOVERED"),
+    ];
     // Alerts fall silent once the trouble has come back.
     let notified_changes = 3;
     pairing.both_ways(|first, second| {
-        for (number, (job, words)) in changes.iter().cycle().take(6).enumerate() {
-            first.call(&format!("run -k k {job}")).run();
+        for (number, (options, status, words)) in changes.iter().cycle().take(6).enumerate() {
+            let run = first.call(&format!("run -k k {options}"));
+            let run = run.env("STATUS", status.to_string());
+            run.job("exit $STATUS").run().code(*status);
             let printed =
                 [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
             let messages = Vec::from_iter(printed.iter().filter(|text| !text.is_empty()));
