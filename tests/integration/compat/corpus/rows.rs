@@ -17,11 +17,16 @@ use crate::support::zookeeper::Client;
 
 /// Slots 59993 to 59999, 65533 and 65534 hold the state of `--service` and `--every`, not leases.
 /// No release records the commands of operators.
-const TABLES: [(&str, &str); 5] = [
+const TABLES: [(&str, &str); 6] = [
     (
         "lock",
-        "SELECT lock_key, slot, slots, kind, state, ttl_ms, delay_ms, keep_until > 0, \
+        "SELECT lock_key, slot, slots, kind, state, delay_ms, keep_until > 0, \
          done_until > 0, command, note, revoke_reason FROM dblock_lock \
+         WHERE slot NOT IN (59993, 59994, 59995, 59996, 59997, 59998, 59999, 65533, 65534)",
+    ),
+    (
+        "ttl",
+        "SELECT lock_key, slot, ttl_ms FROM dblock_lock \
          WHERE slot NOT IN (59993, 59994, 59995, 59996, 59997, 59998, 59999, 65533, 65534)",
     ),
     // The other columns of this row are the schedule state, whose form differs between versions.
@@ -53,8 +58,8 @@ const TERMS: &str = "SELECT lock_key, max(keep_until - granted_at + 500, 0) / 10
                      AND lock_key NOT IN \
                      (SELECT lock_key FROM dblock_lock WHERE slot = 65534 AND command <> '')";
 
-const CELL_FIELDS: [&str; 10] = [
-    "phase", "kind", "slots", "ttl", "delay", "keep", "done", "command", "note", "reason",
+const CELL_FIELDS: [&str; 9] = [
+    "phase", "kind", "slots", "delay", "keep", "done", "command", "note", "reason",
 ];
 
 /// The databases of Redis that cases use.
@@ -69,7 +74,7 @@ pub(super) fn read(store: &Fresh, files: &[PathBuf]) -> Vec<String> {
         Fresh::Etcd(server) => {
             let pairs = server.pairs("dblock/").into_iter();
             let cells = pairs.map(|pair| cell(&decoded(&pair["key"]), &decoded(&pair["value"])));
-            cells.flatten().collect()
+            cells.flatten().flatten().collect()
         }
         Fresh::ZooKeeper(root) => nodes(&mut ZOOKEEPER.client(), &format!("/{root}"), ""),
     };
@@ -77,7 +82,7 @@ pub(super) fn read(store: &Fresh, files: &[PathBuf]) -> Vec<String> {
         if fs::read(file).is_ok_and(|bytes| bytes.starts_with(b"SQLite format 3")) {
             let queries = [&TABLES[..], &[("terms", TERMS)]].concat();
             let own = tables(&queries, |sql| query_file(file, sql));
-            rows.extend(own.iter().map(|row| format!("{} {row}", file.display())));
+            rows.extend(own.iter().map(|row| format!("{row} in {}", file.display())));
         }
     }
     rows.sort();
@@ -93,8 +98,8 @@ fn tables(queries: &[(&str, &str)], query: impl Fn(&str) -> Rows) -> Vec<String>
     rows
 }
 
-/// Returns the stable fields of a cell, or `None` for any other value.
-fn cell(name: &str, text: &str) -> Option<String> {
+/// Returns the stable fields of a cell as rows, or `None` for any other value.
+fn cell(name: &str, text: &str) -> Option<[String; 2]> {
     let mut record: Value = serde_json::from_str(&text[text.find('{')?..]).ok()?;
     let records = [
         "slot:59993",
@@ -118,7 +123,16 @@ fn cell(name: &str, text: &str) -> Option<String> {
     }
     let fields = CELL_FIELDS.map(|field| record[field].to_string());
     let name = name.split("waiter:").next()?;
-    Some(format!("{name} {}", fields.join("|")))
+    // In the schedule's record, this field is the interval.
+    let label = if name.ends_with("slot:65534") {
+        "schedule"
+    } else {
+        "ttl"
+    };
+    Some([
+        format!("{name} {}", fields.join("|")),
+        format!("{label} {name} {}", record["ttl"]),
+    ])
 }
 
 fn redis_cells(server: &Redis) -> Vec<String> {
@@ -129,7 +143,8 @@ fn redis_cells(server: &Redis) -> Vec<String> {
         for key in keys {
             let cells: BTreeMap<String, String> = database.hgetall(&key).expect("a hash");
             for (name, text) in cells {
-                rows.extend(cell(&format!("{number} {key} {name}"), &text));
+                let own = cell(&format!("{number} {key} {name}"), &text);
+                rows.extend(own.into_iter().flatten());
             }
         }
     }
@@ -139,7 +154,7 @@ fn redis_cells(server: &Redis) -> Vec<String> {
 fn nodes(client: &mut Client, root: &str, path: &str) -> Vec<String> {
     let full = format!("{root}{path}");
     let own = client.get(&full).and_then(|node| cell(path, &node.text));
-    let mut rows = Vec::from_iter(own);
+    let mut rows = Vec::from_iter(own.into_iter().flatten());
     for child in client.children(&full) {
         rows.extend(nodes(client, root, &format!("{path}/{child}")));
     }

@@ -1,5 +1,6 @@
 //! One case, run with one program on a fresh store and in a fresh home directory.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -33,6 +34,9 @@ pub(super) struct Trial {
     jobs: Vec<String>,
     files: Vec<String>,
     rows: Vec<String>,
+    /// The TTLs that jobs were given and that rows have. They are an aspect of their own, so that a
+    /// changed default hides no difference in the runs or the rows.
+    ttls: BTreeSet<String>,
     /// What `weeks.sh` has observed. Each is an aspect of its own, so that a listed difference
     /// in one of them hides none in the others, or in the runs.
     mail: Vec<String>,
@@ -92,14 +96,21 @@ impl Trial {
         });
         let calls = read(&log.join("calls"));
         assert!(!calls.is_empty(), "{} does not call dblock", case.name);
-        let rows = rows::read(&store, &files);
+        let (stored_ttls, rows): (Vec<_>, Vec<_>) = rows::read(&store, &files)
+            .iter()
+            .map(|row| portable(row))
+            .partition(|row| row.starts_with("ttl "));
         let names = files.iter().map(|path| portable(&path.to_string_lossy()));
         let logged = |name: &str| read(&log.join(name)).lines().map(portable).collect();
         Self {
             calls: calls.lines().map(|line| Call::read(&log, line)).collect(),
             jobs: logged("jobs"),
             files: names.collect(),
-            rows: rows.iter().map(|row| portable(row)).collect(),
+            rows,
+            ttls: [stored_ttls, logged("ttls")]
+                .into_iter()
+                .flatten()
+                .collect(),
             mail: logged("mail"),
             check: logged("check"),
             metrics: logged("metrics"),
@@ -139,7 +150,7 @@ impl Trial {
         found
     }
 
-    fn aspects(&self) -> [(&'static str, Vec<String>); 10] {
+    fn aspects(&self) -> [(&'static str, Vec<String>); 11] {
         let each = |fact: fn(&Call) -> String| self.calls.iter().map(fact).collect();
         [
             ("status", each(|call| call.status.to_string())),
@@ -149,6 +160,7 @@ impl Trial {
             ("job", self.jobs.clone()),
             ("files", self.files.clone()),
             ("rows", self.rows.clone()),
+            ("ttl", self.ttls.iter().cloned().collect()),
             ("mail", self.mail.clone()),
             ("check", self.check.clone()),
             ("metrics", self.metrics.clone()),
