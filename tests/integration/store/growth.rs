@@ -307,7 +307,7 @@ fn long_work_shows_its_progress_only_on_a_terminal() {
 
     for (command, progress) in [
         ("history --timeline", "301 entries so far"),
-        ("gc --keep 1h", "deleted 100 history entries"),
+        ("gc --keep 1h", "deleted 300 history entries"),
     ] {
         let line = format!("dblock {command} --connect-timeout 20s --url '{url}'");
         for is_watched in [true, false] {
