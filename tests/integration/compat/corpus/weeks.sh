@@ -18,7 +18,11 @@ start_clock() {
     unshare --map-root-user --uts hostname test || exit
     # shellcheck disable=SC2016
     coproc KEEPER {
-        exec faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"; echo "$FAKETIME_SHARED"; unset LD_PRELOAD; exec cat'
+        # faketime fails if a killed process with the same pid has left its semaphore behind.
+        for _ in {1..20}; do
+            faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"; echo "$FAKETIME_SHARED"; unset LD_PRELOAD; exec cat' \
+                2>/dev/null && break
+        done
     }
     { read -r library && read -r shared; } <&"${KEEPER[0]}" || exit
     FALSE_CLOCK=(
