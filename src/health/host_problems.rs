@@ -129,7 +129,7 @@ fn advise(kind: HostProblemKind, host: &str, keys: &[Key], overview: &Overview) 
         HostProblemKind::Stale => {
             // Otherwise the job is still expected at the old time for which the host last ran it.
             let declare = overview.suggester.command("crontab --declare");
-            format!("update the crontab on {host}, then run there: crontab -l | {declare}")
+            format!("update the crontab on {host}, and pass it to '{declare}'")
         }
         HostProblemKind::TwoUsers => {
             let entries = if keys.len() == 1 { "entry" } else { "entries" };

@@ -149,7 +149,7 @@ fn error_with_expected_forms(problem: &str) -> UrlError {
 ///
 /// # Errors
 ///
-/// See [`Address::read`].
+/// See `Address::read`.
 pub fn endpoint(url: &str, password: Option<Secret>) -> Result<Box<dyn Endpoint>, UrlError> {
     let mut address = Address::read(url, "the URL")
         .map_err(|error| UrlError::new(Problem::from(error).for_library()))?;

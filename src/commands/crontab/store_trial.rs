@@ -48,7 +48,7 @@ pub(super) struct Findings {
     pub conversions: Vec<Conversion>,
 }
 
-/// Tests a store as a job would use it, and reads its jobs. Runs in the process of [`run_as_cron`].
+/// Tests a store as a job would use it, and reads its jobs. Runs in the process of `run_as_cron`.
 pub(super) fn examine_store(
     session: &mut Session,
     launch: &Launch<'_>,

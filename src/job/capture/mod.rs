@@ -91,7 +91,7 @@ impl Capture {
 }
 
 impl AsFd for Capture {
-    /// Readable when [`Capture::report`] has something to return.
+    /// Readable when the capture process has something to report.
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.channel.as_fd()
     }

@@ -113,7 +113,7 @@ pub trait Endpoint: Debug + Send + Sync {
         Capabilities::everything(&["this store"])
     }
 
-    /// Returns [`Capabilities::schema`] with the names of this database and its account.
+    /// Returns `Capabilities::schema` with the names of this database and its account.
     fn schema(&self) -> Option<String> {
         self.offers().schema.map(str::to_owned)
     }

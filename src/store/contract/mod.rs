@@ -70,7 +70,7 @@ impl dyn Backend + '_ {
         self.amend_for(Amendment::Decision, key, rule)
     }
 
-    /// Like [`amend`](Self::amend), for a purpose that lets the store save work.
+    /// Like `amend`, for a purpose that lets the store save work.
     pub(crate) fn amend_for<T: Send + 'static>(
         &mut self,
         amendment: Amendment<'_>,

@@ -67,7 +67,7 @@ impl LastRecords<'_> {
     }
 }
 
-/// A store on a SQL server. It gets [`Records`], [`History`] and [`Backend`] from this trait.
+/// A store on a SQL server. It gets [`Records`], [`History`] and `Backend` from this trait.
 pub(in crate::store) trait SqlStore:
     Locks + Waiters + Admin + Link + Debug + Send
 {
