@@ -41,6 +41,15 @@
 //! [`lock`] and [`store`] have the types that [`client`] uses.
 
 #![doc(test(attr(deny(unused))))]
+#![cfg_attr(
+    not(feature = "default"),
+    allow(
+        clippy::allow_attributes,
+        dead_code,
+        unused_imports,
+        reason = "a build with only some stores does not need all that the stores share"
+    )
+)]
 
 #[cfg(not(target_os = "linux"))]
 compile_error!(

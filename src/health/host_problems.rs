@@ -128,8 +128,7 @@ fn advise(kind: HostProblemKind, host: &str, keys: &[Key], overview: &Overview) 
     match kind {
         HostProblemKind::Stale => {
             // Otherwise the job is still expected at the old time for which the host last ran it.
-            let declare = overview.suggester.command("crontab --declare");
-            format!("update the crontab on {host}, and pass it to '{declare}'")
+            format!("update the crontab on {host}, then run 'dblock crontab --install'")
         }
         HostProblemKind::TwoUsers => {
             let entries = if keys.len() == 1 { "entry" } else { "entries" };

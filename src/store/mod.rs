@@ -21,16 +21,6 @@
 // | `quotation.rs` | a server's text in a message |
 // | `retry.rs` | calls with retries |
 
-#![cfg_attr(
-    not(feature = "default"),
-    allow(
-        clippy::allow_attributes,
-        dead_code,
-        unused_imports,
-        reason = "some stores alone do not need all that they share; the default build does"
-    )
-)]
-
 pub(crate) mod address;
 mod backends;
 pub(crate) mod contract;
