@@ -404,7 +404,9 @@ impl Draft {
             ]),
             _ => self.pick(&["5 * * * *", "20 * * * *", "30 * * * *"]),
         };
+        // An interval has no times to move, and a mostly idle job would rightly be STUCK.
         self.job().is_interval = false;
+        self.job().is_mostly_idle = false;
         let at = self.focus + self.period() * self.pick(&[-3, 4, 7]) / 10;
         let length = self.pick(&[2, 20, 60, 80, 100]) * HOUR;
         self.add_at(at, length, Event::StaleCrontab { length });
