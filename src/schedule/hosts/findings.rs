@@ -259,7 +259,18 @@ impl ScheduleState {
         let name = short_host(&remaining.host);
         self.job.records.due_times().iter().any(|due| {
             let started = due.first_started_at().corrected_for(due.skew);
-            due.host != name && started > since + HOUR && !due.is_first_start_intended()
+            due.host != name
+                && started > since + HOUR
+                && !due.is_first_start_intended()
+                && !self.may_have_died_in_run(&due.host, started)
+        })
+    }
+
+    /// Returns whether a start in the journal directly follows its host's last one in the roster. A
+    /// host that dies during a run never records that start.
+    fn may_have_died_in_run(&self, host: &str, started: StoreTime) -> bool {
+        self.hosts().any(|entry| {
+            short_host(&entry.host) == host && !self.has_host_missed(entry, 2, started + HOUR)
         })
     }
 }

@@ -143,7 +143,13 @@ fn a_host_that_is_lost_for_a_week_is_one_message() {
         length: WEEK,
         loses_files: false,
     };
-    let sent = summaries_of_two_hosts(vec![(MONDAY, off)]);
+    let sent = summaries_of_two_hosts(vec![(MONDAY, off.clone())]);
     assert_eq!(sent.len(), 1, "{sent:?}");
     assert!(sent[0].contains("web-1 has not been seen"));
+
+    // The oracle requires the notice just as soon if the host dies during its run.
+    let during_run = MONDAY + 4 * HOUR + 3 * SECOND;
+    let sent = summaries_of_two_hosts(vec![(during_run, off)]);
+    let notices = sent.iter().filter(|it| it.contains("has not been seen"));
+    assert_eq!(notices.count(), 1, "{sent:?}");
 }

@@ -114,7 +114,8 @@ fn stale_at(scenario: &Scenario, log: &Log, job: usize, margin: i64) -> Option<i
 /// days. Returns when the start that completes them has exited.
 fn lost_at(log: &Log, job: usize, host: usize, margin: i64) -> Option<i64> {
     let mut own = Vec::new();
-    for start in starts_by_cron(log, job) {
+    // docs/reference/hosts.md#what-a-job-remembers: a start is recorded when it is over.
+    for start in starts_by_cron(log, job).filter(|start| start.status.is_some()) {
         if start.host == host {
             own.push(start.life.start);
         } else if let [first, .., last] = own[..]
