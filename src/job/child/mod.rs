@@ -324,7 +324,8 @@ impl Job {
         }
 
         if let Some(Fate::Ended(ended)) = processes::ask(self.leader, Question::Ended)? {
-            if ended == Ended::Exited(0)
+            // A signal can end setsid between its fork and its exit.
+            if matches!(ended, Ended::Exited(0) | Ended::Signaled(_))
                 && let Some(successor) = setsid::find_successor(self.leader, &self.spec)
             {
                 changes.push(self.follow(successor));

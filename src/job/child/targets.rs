@@ -18,6 +18,9 @@ pub(crate) struct Targets {
     /// Earlier first processes, which were setsid(1). They stay unreaped for as long as the present
     /// one, so that their groups can be signalled.
     former_leaders: Mutex<Vec<Pid>>,
+    /// The signals that only a setsid(1) got, although they are meant for its child. Take this lock
+    /// after that of the group.
+    misdirected: Mutex<Vec<Sig>>,
     known: Roster,
     /// Whether the whole tree must be gone, and not only the group.
     is_whole: AtomicBool,
@@ -40,6 +43,7 @@ impl Targets {
         Self {
             group: Mutex::new(GroupAddress::ByLeader(leader)),
             former_leaders: Mutex::default(),
+            misdirected: Mutex::default(),
             known,
             is_whole: AtomicBool::new(false),
         }
@@ -51,6 +55,10 @@ impl Targets {
             self.former_leaders().push(*leader);
             *leader = successor;
             self.known.set_leader(successor);
+
+            for sig in self.misdirected().drain(..) {
+                signals::send(successor, sig.number()).ok();
+            }
         }
     }
 
@@ -66,6 +74,9 @@ impl Targets {
     /// Sends a signal to the first process, unless that has been reaped.
     pub(crate) fn signal_leader(&self, sig: Sig) {
         if let GroupAddress::ByLeader(leader) = *self.group() {
+            if Entry::of(leader).is_some_and(|leader| leader.has_name(c"setsid")) {
+                self.misdirected().push(sig);
+            }
             signals::send(leader, sig.number()).ok();
         }
     }
@@ -147,6 +158,12 @@ impl Targets {
     /// Take this lock after that of the group, or alone.
     pub(super) fn former_leaders(&self) -> MutexGuard<'_, Vec<Pid>> {
         self.former_leaders
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn misdirected(&self) -> MutexGuard<'_, Vec<Sig>> {
+        self.misdirected
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }

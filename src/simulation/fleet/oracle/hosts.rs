@@ -81,9 +81,13 @@ pub(super) fn check(scenario: &Scenario, log: &Log, violations: &mut Violations)
     }
 }
 
-/// Nothing else is wrong in a fleet with a stale host, so it has no incident.
+/// Nothing else is wrong in a fleet with a stale host, so it has no incident that pages.
 pub(super) fn check_silence_beside_notices(log: &Log, violations: &mut Violations) {
-    if let Some(other) = log.notifications.iter().find(|it| !it.is_suspicion()) {
+    // docs/troubleshooting.md#mismatches: times that are at most an hour apart are also a MISMATCH.
+    let is_expected = |it: &Notification| {
+        it.is_suspicion() || (it.is("MISMATCH") && it.severity != Severity::Critical)
+    };
+    if let Some(other) = log.notifications.iter().find(|it| !is_expected(it)) {
         let kind = "a stale host causes more than a notice";
         violations.add((3, kind), other.at, &other.summary);
     }

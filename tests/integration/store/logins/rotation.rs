@@ -186,7 +186,7 @@ fn on_redis() {
         server.ask::<()>(&format!("ACL SETUSER jobs on resetpass >{new} ~* &* +@all"));
     };
     change("", PASSWORD);
-    let url = |hosts: &str| format!("redis://jobs@{hosts}?settle=0s");
+    let url = |hosts: &str| format!("redis://jobs@{hosts}?settle=0s&replicas=0");
     let at = |port| url(&format!("127.0.0.1:{port}"));
     outlives_three_rotations(server.port(), at, change, &[PASSWORD_FILE, COMMAND]);
     passes_over_a_refusing_host(other.port(), server.port(), url);
