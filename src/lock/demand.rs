@@ -31,12 +31,11 @@ impl Demand {
         }
     }
 
-    pub(super) fn from_number(number: u16) -> Option<Self> {
+    pub(super) fn from_number(number: u16) -> Self {
         match number {
-            ..SLOTS_MAX => Some(Self::Slot(number)),
-            ANY_SLOT => Some(Self::AnySlot),
-            SHARED => Some(Self::Shared),
-            _ => None,
+            SHARED => Self::Shared,
+            slot if slot < SLOTS_MAX => Self::Slot(slot),
+            _ => Self::AnySlot,
         }
     }
 
@@ -64,7 +63,7 @@ mod tests {
                 .with_enclosing_leases(std::slice::from_ref(&outer))
                 .with_demand(demand);
 
-            assert_eq!(id.demand(), Some(demand));
+            assert_eq!(id.demand(), demand);
             assert_eq!(id.dblock_version(), outer.dblock_version());
             assert!(id.is_nested_in_lease_of(&outer));
             // A waiting writer holds its intent under this id.
@@ -75,22 +74,14 @@ mod tests {
     #[test]
     fn stored_ids_keep_their_meaning() {
         for (id, demand) in [
-            (
-                "7ea5e000-0000-8000-8000-fc0780000209",
-                Some(Demand::Slot(7)),
-            ),
-            (
-                "7ea5e000-0000-8000-8000-03e880000209",
-                Some(Demand::AnySlot),
-            ),
-            ("7ea5e000-0000-8000-8000-03e980000209", Some(Demand::Shared)),
+            ("7ea5e000-0000-8000-8000-fc0780000209", Demand::Slot(7)),
+            ("7ea5e000-0000-8000-8000-03e880000209", Demand::AnySlot),
+            ("7ea5e000-0000-8000-8000-03e980000209", Demand::Shared),
             // A demand of a later version.
-            ("7ea5e000-0000-8000-8000-03ea80000300", None),
-            // From `Owner::generate`, from 0.2.8, from 0.1, and written by hand.
-            ("7ea5e000-0000-8000-8000-000700000209", None),
-            ("7ea5e000-0000-8000-8000-000700000208", None),
-            ("7ea5e000-0000-4000-8000-000780000209", None),
-            ("me", None),
+            ("7ea5e000-0000-8000-8000-03ea80000300", Demand::AnySlot),
+            // From `Owner::generate`, and written by hand.
+            ("7ea5e000-0000-8000-8000-000700000209", Demand::AnySlot),
+            ("me", Demand::AnySlot),
         ] {
             assert_eq!(Owner::from_store(id.into()).demand(), demand, "{id}");
         }

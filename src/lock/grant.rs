@@ -90,16 +90,14 @@ impl Owner {
         Self(uuid::Uuid::from_bytes(bytes).to_string())
     }
 
-    /// Returns what the waiter with this id is waiting for. Ids from 0.2.8 or older do not say, and
-    /// neither do those from [`Self::generate`].
-    pub(crate) fn demand(&self) -> Option<Demand> {
-        let bytes = self.bytes()?;
-        if bytes[TIME_LIMIT_INDEX] != DEMAND_MARKER || self.predates_ordered_queue() {
-            return None;
+    /// Returns what the waiter with this id is waiting for. An id that does not say wants any slot.
+    pub(crate) fn demand(&self) -> Demand {
+        let bytes = self.bytes().unwrap_or_default();
+        if bytes[TIME_LIMIT_INDEX] != DEMAND_MARKER {
+            return Demand::AnySlot;
         }
-        Demand::from_number(
-            u16::from_be_bytes([bytes[DEMAND_INDEX], bytes[DEMAND_INDEX + 1]]) & Demand::MASK,
-        )
+        let number = u16::from_be_bytes([bytes[DEMAND_INDEX], bytes[DEMAND_INDEX + 1]]);
+        Demand::from_number(number & Demand::MASK)
     }
 
     /// Returns this id with its first digits replaced by the id prefixes of the two innermost
@@ -133,12 +131,6 @@ impl Owner {
     pub(crate) fn predates_journal(&self) -> bool {
         self.dblock_version()
             .is_none_or(|version| version < [0, 2, 1])
-    }
-
-    /// Returns whether the dblock that made the id has its own rules for the order of waiters.
-    pub(crate) fn predates_ordered_queue(&self) -> bool {
-        self.dblock_version()
-            .is_none_or(|version| version < [0, 2, 8])
     }
 
     /// Returns the version of the dblock that made the id: major, minor and patch.

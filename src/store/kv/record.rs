@@ -20,7 +20,7 @@ use crate::lock::{
     is_state_slot, millis, to_millis,
 };
 use crate::store::WAITER_FORGOTTEN;
-use crate::store::queue::{HEARTBEAT, WaiterAhead};
+use crate::store::queue::WaiterAhead;
 
 /// How long the server keeps a cell after its lease, so that `status` shows expired leases, and
 /// holders that were late can renew them.
@@ -82,10 +82,6 @@ struct WaiterRecord {
     user: String,
     /// How long the waiter had waited when it created the cell, in milliseconds.
     waited: u64,
-    /// The longest time until the waiter renews the cell again. Versions 0.2.2 to 0.2.7 take a waiter
-    /// for dead if its renewal comes later.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    sleeps: Option<u64>,
 }
 
 impl WaiterRecord {
@@ -313,7 +309,6 @@ impl Snapshot {
             pid: waiter.pid,
             user: waiter.user.clone(),
             waited,
-            sleeps: Some(to_millis(2 * HEARTBEAT)),
         });
         let mutation = match known {
             Some(_) => Mutation::Renewed(text),

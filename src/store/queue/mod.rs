@@ -287,7 +287,7 @@ pub(super) fn step(
     waiter: &Waiter,
     limit: Duration,
 ) -> Result<QueueStep> {
-    let demand = waiter.id.demand().unwrap_or_default();
+    let demand = waiter.id.demand();
     let queue = store.queue();
     if queue.waiter.as_ref() != Some(&waiter.id) {
         queue.leave();

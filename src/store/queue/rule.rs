@@ -82,13 +82,10 @@ impl Rivals {
             self.by_id
                 .insert(waiter.id.clone(), Rival { place, ..rival });
 
-            // With `--slot-by`, an id without a demand may want this very slot, or only another one.
-            let is_unclear = waiter.id.demand().is_none() && demand.slot().is_some();
-            match (rival.is_overdue, is_unclear) {
-                (false, false) => living.push(waiter.demand()),
-                (false, true) => living.push(demand),
-                (true, false) => overtaken.push(waiter.clone()),
-                (true, true) => {}
+            if rival.is_overdue {
+                overtaken.push(waiter.clone());
+            } else {
+                living.push(waiter.demand());
             }
         }
 
@@ -119,19 +116,14 @@ impl Rivals {
             .by_id
             .iter()
             .filter(|(_, other)| other.place < rival.place);
-        let wanted: Vec<_> = gone
-            .map(|(id, _)| id.demand().and_then(Demand::slot))
-            .collect();
+        let wanted: Vec<_> = gone.map(|(id, _)| id.demand().slot()).collect();
         let mut untouched = vacancy.common_slots(&self.vacancy);
         for slot in wanted.iter().flatten() {
             untouched.take(*slot);
         }
 
-        // Ids without a demand may be a moving queue for another slot, where their leases then show.
-        let have_gone_elsewhere = waiter.id.demand().is_none()
-            && self.by_id.len() <= vacancy.new_writers_since(&self.vacancy);
-        let are_accounted_for = !wanted.contains(&None) || have_gone_elsewhere;
-        wanted.is_empty() || (are_accounted_for && untouched.admits(waiter.demand()))
+        // A waiter for any slot may have used any of them.
+        wanted.is_empty() || (!wanted.contains(&None) && untouched.admits(waiter.demand()))
     }
 }
 
@@ -146,13 +138,7 @@ impl Rival {
     }
 
     fn updated(self, waiter: &WaiterAhead, patience: Patience, now: Tick) -> Self {
-        // An id without a demand may want a slot that is taken. Its heartbeats must not keep this
-        // waiter out, and in a long queue there is always a recent one. Before 0.2.8, waiters even
-        // renewed at each look.
-        let renewal_counts = waiter.id.demand().is_some()
-            || !(self.is_overdue || waiter.id.predates_ordered_queue());
-
-        if waiter.version != self.version && renewal_counts {
+        if waiter.version != self.version {
             return Self::new(waiter, self.deadline.max(now + patience.for_next_sign));
         }
         Self {

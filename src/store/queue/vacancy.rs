@@ -1,10 +1,10 @@
 //! What a key has room for. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::view::WaiterAhead;
-use crate::lock::{Demand, Holder, SHARED_SLOTS, State, Token};
+use crate::lock::{Demand, Holder, SHARED_SLOTS, State};
 
 /// The leases that waiters could ask for now.
 #[derive(Clone, Debug, Default)]
@@ -14,8 +14,8 @@ pub(super) struct Vacancy {
     pub slots: BTreeSet<u16>,
     /// How many more readers may enter.
     pub readers: usize,
-    /// For how long each writer has had its slot.
-    writers: BTreeMap<Token, Duration>,
+    /// For how long the oldest writer has had its slot.
+    oldest_writer: Option<Duration>,
 }
 
 impl Vacancy {
@@ -35,7 +35,7 @@ impl Vacancy {
                 vacancy.readers = vacancy.readers.saturating_sub(1);
             } else if takes_slot {
                 vacancy.take(row.grant.slot);
-                vacancy.writers.insert(row.grant.token, row.held);
+                vacancy.oldest_writer = vacancy.oldest_writer.max(Some(row.held));
             }
         }
         vacancy
@@ -58,15 +58,8 @@ impl Vacancy {
     /// Returns whether writers have to let their slots run empty for a reader ahead. They may pass it
     /// while a writer that was there before it still holds a slot. Otherwise they could starve it.
     pub(super) fn is_draining_for(&self, waiter: &WaiterAhead) -> bool {
-        let oldest = self.writers.values().max();
-        waiter.demand() == Demand::Shared && oldest.is_some_and(|held| *held < waiter.waiting)
-    }
-
-    pub(super) fn new_writers_since(&self, earlier: &Self) -> usize {
-        let tokens = self.writers.keys();
-        tokens
-            .filter(|token| !earlier.writers.contains_key(token))
-            .count()
+        let are_all_newer = self.oldest_writer.is_some_and(|held| held < waiter.waiting);
+        waiter.demand() == Demand::Shared && are_all_newer
     }
 
     /// Returns whether a waiter can go without taking anything from the waiters `ahead`. All of them

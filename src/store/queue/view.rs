@@ -48,7 +48,7 @@ pub(in crate::store) struct WaiterAhead {
 
 impl WaiterAhead {
     pub(super) fn demand(&self) -> Demand {
-        self.id.demand().unwrap_or_default()
+        self.id.demand()
     }
 }
 

@@ -235,7 +235,7 @@ fn a_waiter_for_any_slot_leaves_a_reserved_one_even_after_a_lost_race() {
         else {
             panic!("it does not wait");
         };
-        assert_eq!(waiter.id.demand(), Some(Demand::AnySlot));
+        assert_eq!(waiter.id.demand(), Demand::AnySlot);
 
         let step = QueueStep::Looked {
             rows: taken(&[2]),
@@ -244,7 +244,8 @@ fn a_waiter_for_any_slot_leaves_a_reserved_one_even_after_a_lost_race() {
             reserved: vec![0],
         };
         let attempt = request(machine.on_reply(at(0), Reply::Queued(Ok(step)), at(1)));
-        assert_eq!((attempt.slot, attempt.owner.demand()), (1, None));
+        assert_eq!(attempt.slot, 1);
+        assert_ne!(attempt.owner, waiter.id);
 
         let step = machine.on_reply(at(1), busy(&[1, 2]), at(2));
         assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");

@@ -36,7 +36,6 @@ fn look(position: &mut Position, queue: &str, circumstances: Circumstances) -> Q
     let listed = |letter| ListedWaiter {
         id: match letter {
             'W' | 'w' => own.clone(),
-            'o' => Owner::from_store(uuid::Uuid::new_v4().to_string()),
             _ => Owner::generate(),
         },
         seen: 0,
@@ -67,7 +66,6 @@ fn a_waiter_without_a_lock_counts_as_dead_only_if_it_should_have_one() {
         ("all are connected", &["ccWc"], "++", 2, 4),
         ("one has died", &["cdW"], "+x", 1, 2),
         ("those behind do not matter", &["dWd"], "x", 0, 2),
-        ("an older version takes no lock", &["odW"], "+x", 1, 2),
         ("a restart has cut off everybody", &["ddw"], "++", 2, 3),
         ("the waiter is not listed", &["cd"], "++", 2, 2),
         ("the last near place", &["ccccccdW"], "++++++x", 6, 7),
@@ -119,7 +117,6 @@ fn only_the_first_living_waiter_keeps_the_queue_lock() {
     for (queue, target) in [
         ("Wc", SleepTarget::QueueLock),
         ("ddW", SleepTarget::QueueLock),
-        ("oW", SleepTarget::NextRelease),
         ("dw", SleepTarget::NextRelease),
     ] {
         let mut position = Position::default();

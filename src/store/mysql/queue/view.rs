@@ -73,11 +73,9 @@ impl Position {
         let sleeps = can_sleep && !is_far;
         let has_lock = index.is_some_and(|index| all[index].has_lock);
 
-        // Older versions have no lock of their own, and neither has a waiter without a connection.
+        // A waiter that is far back has no connection, and so no lock, although it is alive.
         let expects_locks = has_lock && !self.was_far;
-        let is_gone = |other: &ListedWaiter| {
-            expects_locks && !other.has_lock && !other.id.predates_ordered_queue()
-        };
+        let is_gone = |other: &ListedWaiter| expects_locks && !other.has_lock;
         let gone = earlier.iter().filter(|other| is_gone(other)).count();
         let place = Place {
             ahead: (earlier.len() - gone) as u64,
@@ -132,8 +130,8 @@ impl Position {
     }
 
     /// Returns whether the waiter has to go by the server's own queue for the queue lock, where each
-    /// timeout costs the place. Older versions and accounts without the table of waiters do, and
-    /// would pass the key among themselves for as long as more of them arrive.
+    /// timeout costs the place. Accounts without the table of waiters do, and would pass the key
+    /// among themselves for as long as more of them arrive.
     fn must_follow_server_lock_queue(
         &mut self,
         has_queue_lock: bool,

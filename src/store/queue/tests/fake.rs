@@ -124,10 +124,7 @@ impl FakeKey {
     }
 
     pub(super) fn arrive(&mut self, demand: Demand) {
-        self.arrive_as(Owner::generate().with_demand(demand), demand);
-    }
-
-    pub(super) fn arrive_as(&mut self, id: Owner, demand: Demand) {
+        let id = Owner::generate().with_demand(demand);
         let mut queue = Queue::default();
         queue.terms.slots = match demand {
             Demand::Shared => SHARED_SLOT_COUNT,

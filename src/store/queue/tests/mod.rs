@@ -220,24 +220,6 @@ fn a_reader_waits_for_a_writer_ahead_but_not_for_other_readers() {
 }
 
 #[test]
-fn an_id_without_a_demand_wants_any_slot_but_keeps_its_place_if_it_ignores_ours() {
-    let mut key = FakeKey::with_all_held(2, Pace::ByPlace, 0);
-    for _ in 0..40 {
-        key.arrive_as(Owner::generate(), Slot(0));
-        key.pass(SECOND * 7 / 10);
-    }
-    key.release(1);
-
-    // One of the forty has always just sent a heartbeat.
-    key.arrive(Slot(1));
-    key.pass(2 * SECOND);
-    assert_eq!(key.order(), [0; 0]);
-    key.pass(10 * SECOND);
-    assert_eq!(key.order(), [41]);
-    assert_eq!(key.waiters.len(), 40);
-}
-
-#[test]
 fn writers_use_a_free_slot_behind_a_reader_but_do_not_starve_it() {
     for seed in 0..10 {
         let mut key = FakeKey::with_all_held(2, Pace::ByPlace, seed);
@@ -269,33 +251,6 @@ fn a_dead_waiter_is_overtaken_while_short_jobs_pass_through_another_slot() {
             "seed {seed}: {key}"
         );
     }
-}
-
-#[test]
-fn an_id_without_a_demand_may_want_our_slot_although_another_is_free() {
-    let mut key = FakeKey::with_all_held(2, Pace::ByPlace, 0);
-    key.arrive_as(Owner::generate(), Slot(0));
-    key.pass(TICK);
-    key.leases.clear();
-
-    key.arrive(Slot(0));
-    key.pass(10 * SECOND);
-    assert_eq!(key.order(), [1, 2]);
-}
-
-#[test]
-fn a_moving_queue_of_ids_without_a_demand_does_not_keep_us_from_a_free_slot() {
-    let mut key = FakeKey::with_all_held(2, Pace::ByPlace, 0);
-    key.job_takes = 237 * TICK;
-    key.wakes_the_first = true;
-    for _ in 0..14 {
-        key.arrive_as(Owner::generate(), Slot(0));
-    }
-    key.leases.clear();
-
-    key.arrive(Slot(1));
-    key.pass(10 * SECOND);
-    assert!(key.order().contains(&15), "{key}");
 }
 
 #[test]

@@ -10,17 +10,13 @@ use crate::lock::{SHARED_SLOT_COUNT, SHARED_SLOTS};
 
 const SLOTS: u16 = 3;
 
-fn waiter(id: Owner) -> WaiterAhead {
+fn wanting(demand: Demand) -> WaiterAhead {
     WaiterAhead {
-        id,
+        id: Owner::generate().with_demand(demand),
         version: 0,
         waiting: 10 * SECOND,
         is_disconnected: false,
     }
-}
-
-fn wanting(demand: Demand) -> WaiterAhead {
-    waiter(Owner::generate().with_demand(demand))
 }
 
 fn renewed(waiter: &WaiterAhead) -> WaiterAhead {
@@ -95,19 +91,6 @@ fn a_lease_in_another_slot_does_not_prove_where_a_waiter_for_any_slot_has_gone()
 }
 
 #[test]
-fn ids_without_a_demand_have_gone_elsewhere_only_if_as_many_leases_are_new() {
-    let [first, second, rival] = [(); 3].map(|()| waiter(Owner::generate()));
-    for (new_leases, time_left) in [(&[][..], 5), (&[0], 5), (&[0, 2], 3)] {
-        let mut own = Decider::wanting(Slot(1));
-        own.look(0, &[], &[&first, &second, &rival]);
-        assert_eq!(
-            own.look(2, &writers(new_leases), &[&rival]),
-            Some(time_left)
-        );
-    }
-}
-
-#[test]
 fn a_slot_that_was_taken_at_the_last_look_was_no_chance_for_a_rival() {
     let (gone, rival) = (wanting(Slot(0)), wanting(AnySlot));
     let mut own = Decider::wanting(AnySlot);
@@ -123,18 +106,6 @@ fn a_reader_gets_new_time_whoever_has_left_before_it() {
         own.look(0, &[], &[&gone, &reader]);
         assert_eq!(own.look(2, &[], &[&reader]), Some(5), "{demand:?}");
     }
-}
-
-#[test]
-fn a_renewal_without_a_demand_counts_only_in_time() {
-    let old = waiter(Owner::generate());
-    let mut own = Decider::wanting(Slot(0));
-    own.look(0, &[], &[&old]);
-
-    let old = renewed(&old);
-    assert_eq!(own.look(4, &[], &[&old]), Some(5));
-    assert_eq!(own.look(9, &[], &[&old]), None);
-    assert_eq!(own.look(10, &[], &[&renewed(&old)]), None);
 }
 
 #[test]
