@@ -96,11 +96,12 @@ fn describe(
 
     match (&finding.trouble, keys) {
         (HostTrouble::Stale { old, new, moved_on }, [key]) => format!(
-            "{key} runs twice: {host} still starts it at '{old}', although {moved_on} has moved it \
-             to '{new}'"
+            "{key} may run twice: {host} still starts it at '{old}', although {moved_on} has moved \
+             it to '{new}'"
         ),
         (HostTrouble::Stale { .. }, _) => format!(
-            "{count} jobs run twice, because {host} still starts them at their old times: {names}"
+            "{count} jobs may run twice, because {host} still starts them at their old times: \
+             {names}"
         ),
         (HostTrouble::TwoUsers([one, other]), [key]) => format!(
             "{host} starts {key} both as {one} and as {other}, so only one user's job runs each time"

@@ -96,7 +96,10 @@ fn a_stale_crontab_gets_one_item_a_day_until_it_is_updated() {
             panic!("day {day}: {changes:?}");
         };
         assert_eq!(change.kind, "suspected info");
-        assert!(change.summary.starts_with("2 jobs run twice"), "{change:?}");
+        assert!(
+            change.summary.starts_with("2 jobs may run twice"),
+            "{change:?}"
+        );
         assert!(change.summary.ends_with("backup, report"), "{change:?}");
         assert!(
             change.message.contains("update the crontab on web-3"),

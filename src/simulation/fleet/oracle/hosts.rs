@@ -1,8 +1,10 @@
 //! Rules 1, 3, 5 and 6 for the notices about hosts: a stale or lost host gets one, which is only
 //! information, and no other host does.
 
+use std::ptr;
+
 use super::violations::Violations;
-use crate::simulation::fleet::log::{Log, Notification, Run, Severity, Start, Starter};
+use crate::simulation::fleet::log::{Log, Notification, Severity, Start, Starter};
 use crate::simulation::fleet::scenario::{Event, Scenario, host_name};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
@@ -93,8 +95,10 @@ pub(super) fn check_silence_beside_notices(log: &Log, violations: &mut Violation
     }
 }
 
-/// docs/reference/hosts.md#problems: a day after another host has moved a job, the stale one still runs it
-/// a second time. Returns when that run's dblock has exited.
+/// docs/reference/hosts.md#problems: a day after another host has moved a job, the stale one still starts
+/// it at the old time. Returns when that start has exited.
+///
+/// Such a start permits a notice. Only a second run demands one, so a positive `margin` asks for that.
 fn stale_at(scenario: &Scenario, log: &Log, job: usize, margin: i64) -> Option<i64> {
     let stale = scenario.stale_span()?;
     let is_move = |event: &Event| matches!(event, Event::Move { job: moved, .. } if *moved == job);
@@ -103,15 +107,21 @@ fn stale_at(scenario: &Scenario, log: &Log, job: usize, margin: i64) -> Option<i
     let first_new = starts_by_cron(log, job).find(at_new_time)?.life.start;
 
     let runs = || log.runs.iter().filter(|run| run.job == job);
-    let is_second_run = |run: &&Run| {
-        let period = run.life.start - scenario.jobs[job].period..run.life.start;
-        run.host == 0
-            && stale.contains(&log.starts[run.start].life.start)
-            && run.life.start >= first_new + DAY + margin
-            && runs().any(|other| other.host != 0 && period.contains(&other.life.start))
+    let has_second_run = |start: &Start| {
+        let mut own = runs().filter(|run| ptr::eq(&log.starts[run.start], start));
+        own.any(|run| {
+            let period = run.life.start - scenario.jobs[job].period..run.life.start;
+            runs().any(|other| other.host != 0 && period.contains(&other.life.start))
+        })
     };
-    let run = runs().find(is_second_run)?;
-    Some(log.starts[run.start].life.end)
+    let at_old_time = |start: &&Start| {
+        start.host == 0
+            && start.status.is_some()
+            && stale.contains(&start.life.start)
+            && start.life.start >= first_new + DAY + margin
+            && (margin < 0 || has_second_run(start))
+    };
+    Some(starts_by_cron(log, job).find(at_old_time)?.life.end)
 }
 
 /// docs/reference/hosts.md#problems: after a week together, only the other host has started the job for four
