@@ -150,6 +150,13 @@ pub(crate) fn has_default(file: &ConfigFile, key: &Key, name: &str) -> Result<bo
     Ok(sets_option(&defaults, name))
 }
 
+/// Returns whether the file turns on a flag of `run` for this key.
+pub(crate) fn turns_on(file: &ConfigFile, key: &Key, flag: &str) -> Result<bool, ConfigError> {
+    let mut defaults = defaults_for(file, &RUN, Some(key))?;
+    defaults.retain(|default| default.argument.is_some());
+    Ok(sets_option(&defaults, flag))
+}
+
 fn sets_option(defaults: &[OptionDefault<'_>], name: &str) -> bool {
     defaults.iter().any(|default| default.entry.name == name)
 }

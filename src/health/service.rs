@@ -36,6 +36,11 @@ impl Facts<'_> {
                 .is_some_and(|gap| gap < longest_gap)
     }
 
+    /// Returns whether a diagnosis of the key is the one for a service that is not up.
+    pub(crate) fn is_about_downtime(&self, diagnosis: &Diagnosis) -> bool {
+        diagnose(*self).is_some_and(|of_service| of_service.kind == diagnosis.kind)
+    }
+
     /// Returns whether the key's service is up or starting.
     pub(crate) fn is_service_alive(&self) -> bool {
         self.is_service_up()

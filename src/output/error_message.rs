@@ -103,6 +103,11 @@ fn looks_like_command(text: &str) -> bool {
         || COMMANDS.iter().any(|prefix| text.starts_with(prefix))
 }
 
+/// Returns whether a sentence ends in a command, which punctuation must not follow.
+pub(crate) fn ends_in_command(sentence: &str) -> bool {
+    !split_off_command(sentence).1.is_empty()
+}
+
 /// Splits `do this: dblock init` after its colon. The second part is empty if there is no command.
 fn split_off_command(advice: &str) -> (&str, &str) {
     let first_colon = unbreakable_words(advice)

@@ -17,7 +17,7 @@ pub(crate) use console::{
     Console, JsonLog, ProgressLine, ask, can_ask, confirm, is_interactive, log_as_json, print,
     print_list_item, print_or_fail, print_paragraph, print_to_stderr,
 };
-pub(crate) use error_message::ErrorMessage;
+pub(crate) use error_message::{ErrorMessage, ends_in_command};
 pub(crate) use json_text::{JsonArray, json_line, pretty_json};
 pub(crate) use screen::Screen;
 pub(crate) use sentences::{

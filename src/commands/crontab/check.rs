@@ -1,5 +1,7 @@
 //! `dblock crontab --check`.
 
+use std::collections::BTreeSet;
+
 use anyhow::Error;
 
 use super::input::{Input, advice_to_pass_crontab_file};
@@ -30,7 +32,11 @@ pub(super) fn check(
                     .iter()
                     .map(Advice::to_line_note),
             );
-            advice.extend(crontab::advice_on_settings(&table, &machine));
+            advice.extend(crontab::advice_on_settings(
+                &table,
+                &machine,
+                BTreeSet::new(),
+            ));
             if input.is_ignored_by_cron() {
                 let text = "this host's cron is BusyBox's crond, which never reads this file; put the \
                             entries, without the user name, into /etc/crontabs/USER";

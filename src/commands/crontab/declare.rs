@@ -173,19 +173,21 @@ pub(super) fn replacement_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) ->
 pub(super) fn removed_job_remarks(
     stored: &StoredJobs<'_>,
     open_doubts: &[KeyDoubt],
-) -> Vec<String> {
-    stored
-        .removed_jobs()
-        .into_iter()
-        .filter(|job| !open_doubts.contains(&KeyDoubt::Twin(job.key.clone())))
-        .map(describe_removed_job)
-        .collect()
+) -> Vec<(Key, String)> {
+    let mut remarks = Vec::new();
+    for job in stored.removed_jobs() {
+        if !open_doubts.contains(&KeyDoubt::Twin(job.key.clone())) {
+            let key = Key::from_store(job.key.clone());
+            let remark = describe_removed_job(&key, job.is_only_here);
+            remarks.push((key, remark));
+        }
+    }
+    remarks
 }
 
-fn describe_removed_job(job: &StoredJob) -> String {
-    let key = Key::from_store(job.key.clone());
-    let retire = command_for_key("retire", &key);
-    if job.is_only_here {
+fn describe_removed_job(key: &Key, is_only_here: bool) -> String {
+    let retire = command_for_key("retire", key);
+    if is_only_here {
         format!(
             "\"{key}\" is no longer in this crontab; check whether any other host still has the \
              job, and if none does, run: {retire}"
@@ -198,17 +200,11 @@ fn describe_removed_job(job: &StoredJob) -> String {
     }
 }
 
-/// Adds a remark about each key whose last crontab entry was removed, unless [`removed_job_remarks`] has already
-/// named the key. [`removed_job_remarks`] covers only the keys that this crontab declared, but the store also
-/// expects a job that has run without being declared.
-pub(super) fn add_abandoned_key_remarks(remarks: &mut Vec<String>, keys: &[Key]) {
-    for key in keys {
-        let retire = command_for_key("retire", key);
-        if !remarks.iter().any(|remark| remark.ends_with(&retire)) {
-            remarks.push(format!(
-                "this crontab no longer runs \"{key}\"; once no other host uses that key, run: \
-                 {retire}"
-            ));
-        }
-    }
+/// Returns a line about a key whose last crontab entry was removed. [`removed_job_remarks`] covers only
+/// the keys that this crontab declared, but the store also expects a job that has run without that.
+pub(super) fn describe_abandoned_key(key: &Key) -> String {
+    let retire = command_for_key("retire", key);
+    format!(
+        "this crontab no longer runs \"{key}\"; once no other host uses that key, run: {retire}"
+    )
 }

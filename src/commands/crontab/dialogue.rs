@@ -386,11 +386,8 @@ fn not_confirmed_error() -> Error {
 /// Returns a clause as a sentence.
 fn to_sentence(clause: &str) -> String {
     // A full stop would be copied with a command.
-    let ends_in_command = clause
-        .rsplit_once(": ")
-        .is_some_and(|(_, end)| end.starts_with("dblock retire "));
     let mut sentence = clause.to_owned();
-    if !ends_in_command {
+    if !output::ends_in_command(clause) {
         sentence.push('.');
     }
 

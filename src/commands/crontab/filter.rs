@@ -290,6 +290,7 @@ fn declare_jobs(
     }
 
     // A twin that was reported above is not also reported as a removed job.
-    messages.extend(declare::removed_job_remarks(&stored, &reported_doubts));
+    let removed = declare::removed_job_remarks(&stored, &reported_doubts);
+    messages.extend(removed.into_iter().map(|(_, remark)| remark));
     Ok(messages)
 }

@@ -41,6 +41,8 @@ pub(super) struct Inspection {
     pub key_doubts: Vec<(usize, KeyDoubt)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
+    /// The keys that `remarks` names as no longer in the crontab.
+    pub removed_keys: BTreeSet<Key>,
     /// The indices of the jobs for which `--keep-output` makes sense.
     pub may_keep_output: BTreeSet<usize>,
     /// Whether the settings name a preferred host.
@@ -50,6 +52,13 @@ pub(super) struct Inspection {
 }
 
 impl Inspection {
+    fn add_removed_jobs(&mut self, stored: &StoredJobs<'_>, open_doubts: &[KeyDoubt]) {
+        for (key, remark) in declare::removed_job_remarks(stored, open_doubts) {
+            self.removed_keys.insert(key);
+            self.remarks.insert(remark);
+        }
+    }
+
     /// The conversions come oldest first, so each host's latest stays.
     fn add_conversions(&mut self, conversions: Vec<Conversion>) {
         for conversion in conversions {
@@ -70,9 +79,7 @@ impl Stores<'_> {
         if !has_settings_of_fallback {
             let (known, conversions) = self.read_fallback_store().unwrap_or_default();
             let stored = StoredJobs::new(&known, jobs, self.declarer.crontab);
-            inspection
-                .remarks
-                .extend(declare::removed_job_remarks(&stored, &[]));
+            inspection.add_removed_jobs(&stored, &[]);
             if launches.is_empty() {
                 inspection.add_conversions(conversions);
             }
@@ -101,9 +108,7 @@ impl Stores<'_> {
                 }
             }
 
-            inspection
-                .remarks
-                .extend(declare::removed_job_remarks(&stored, &open_doubts));
+            inspection.add_removed_jobs(&stored, &open_doubts);
             inspection.has_preference |= findings.has_preference;
             inspection.add_conversions(findings.conversions);
         }

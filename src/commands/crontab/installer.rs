@@ -264,8 +264,12 @@ impl Installer<'_> {
 
         let text = converted.text_with_additions(&additions);
         let mut remarks: Vec<_> = inspection.remarks.iter().cloned().collect();
-        let abandoned = crontab::abandoned_keys(&self.table, &converted);
-        declare::add_abandoned_key_remarks(&mut remarks, &abandoned);
+        let mut named_keys = inspection.removed_keys.clone();
+        for key in crontab::abandoned_keys(&self.table, &converted) {
+            if named_keys.insert(key.clone()) {
+                remarks.push(declare::describe_abandoned_key(&key));
+            }
+        }
         let undeclarable = crontab::notes_on_undeclarable_jobs(&self.parse_table(&text)?);
         remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
 

@@ -1,6 +1,7 @@
 //! What cron would find on this machine.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::ffi::{CString, OsString};
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -71,7 +72,10 @@ impl Machine {
     }
 
     /// Returns the mistakes, warnings and advice for the caller's crontab, if it mentions dblock.
-    pub(in crate::commands) fn check_own_crontab(&self) -> Vec<LineNote> {
+    pub(in crate::commands) fn check_own_crontab(
+        &self,
+        reported_errors: BTreeSet<String>,
+    ) -> Vec<LineNote> {
         let text = child::output_of("crontab", &["-l"]).unwrap_or_default();
         if !text.contains("dblock") {
             return Vec::new();
@@ -92,7 +96,7 @@ impl Machine {
         for advice in crontab::collect_advice(&table, self) {
             notes.push(advice.to_line_note());
         }
-        notes.extend(crontab::advice_on_settings(&table, self));
+        notes.extend(crontab::advice_on_settings(&table, self, reported_errors));
         notes
     }
 
@@ -362,7 +366,7 @@ mod tests {
             let machine = Machine::new(&StoreArgs::default());
             let table = Table::read(&text, Some(Format::User), &machine).expect("a crontab");
             crontab::find_mistakes(&table, &machine);
-            assert!(crontab::advice_on_settings(&table, &machine).is_empty());
+            assert!(crontab::advice_on_settings(&table, &machine, BTreeSet::new()).is_empty());
         });
     }
 }

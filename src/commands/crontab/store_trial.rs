@@ -58,12 +58,16 @@ pub(super) fn examine_store(
     check_dblock_found_by_cron(&launch.program)?;
     // This fails for a mistake in the defaults of `run`, as each run would.
     config::effective_settings(session.sources.file()?, None, None)?;
+    let mut needs_durable_record = launch.needs_durable_record;
+    for key in keys {
+        needs_durable_record |= config::turns_on(session.sources.file()?, key, "at-most-once")?;
+    }
     let Some(settings) = session.settings_if_any()? else {
         return Err(NoStore.into());
     };
 
     let mut limits = trial::store_limits(settings);
-    if launch.needs_durable_record {
+    if needs_durable_record {
         limits.reliance = store::Reliance::DurableRecord;
     }
     let mut store = settings.endpoint.open(limits);

@@ -225,14 +225,9 @@ fn read_jobs(session: Session) -> Result<Overview, Error> {
 
 /// Reports the mistakes in the user's own crontab, except those that are `known` already.
 fn crontab_findings(args: &DoctorArgs, known: &[Finding]) -> Vec<Finding> {
+    let reported = known.iter().map(|finding| finding.seen.clone()).collect();
     let mut findings = Vec::new();
-    for problem in Machine::new(&args.store).check_own_crontab() {
-        if known
-            .iter()
-            .any(|finding| problem.text.ends_with(&finding.seen))
-        {
-            continue;
-        }
+    for problem in Machine::new(&args.store).check_own_crontab(reported) {
         findings.push(Finding::warning(
             "crontab",
             format!("line {}: {}", problem.line, problem.text),

@@ -1,6 +1,6 @@
 //! The advice that depends on what the configuration file adds to a line. It changes no exit status.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::crontab::host::CronHost;
@@ -21,7 +21,13 @@ const UNFIT_FOR_EVERY: [&str; 6] = ["no-wait", "order", "reentrant", "shared", "
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Returns the advice, in the order of its lines.
-pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+///
+/// An error in the settings is reported once, and not at all if it is in `reported_errors`.
+pub(crate) fn advice_on_settings(
+    table: &Table<'_>,
+    host: &dyn CronHost,
+    mut reported_errors: BTreeSet<String>,
+) -> Vec<LineNote> {
     let lines: Vec<_> = table
         .jobs
         .iter()
@@ -33,12 +39,11 @@ pub(crate) fn advice_on_settings(table: &Table<'_>, host: &dyn CronHost) -> Vec<
     }
 
     let mut notes = Vec::new();
-    let mut refusals = HashSet::new();
     for (job, locked) in &lines {
         let launch = Launch::from_locked(job, locked);
         if let Some(launch) = &launch
             && let Some(why) = host.why_settings_fail(launch, &option_arguments(locked))
-            && refusals.insert(why.clone())
+            && reported_errors.insert(why.clone())
         {
             notes.push(job.note(format!("dblock would not start this job: {why}")));
         }

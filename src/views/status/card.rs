@@ -255,15 +255,15 @@ impl Card {
             return;
         };
 
-        let since = facts.format_time(service.down_since());
         let state = if service.is_up(facts.rows) {
             "up".to_owned()
         } else if service.is_running(facts.rows) {
             "starting; considered up once it has run for a minute".to_owned()
-        } else if diagnosis.is_some_and(|diagnosis| diagnosis.headline.contains(&since)) {
+        } else if diagnosis.is_some_and(|diagnosis| facts.is_about_downtime(diagnosis)) {
+            // The diagnosis says since when.
             "down".to_owned()
         } else {
-            format!("not up since {since}")
+            format!("not up since {}", facts.format_time(service.down_since()))
         };
         self.add_field("service", &state);
     }

@@ -146,6 +146,14 @@ fn a_job_that_redis_would_refuse_is_not_installed() {
     let refused = host.install("--yes").code(78);
     refused.says(&["unchanged", "appendonly yes"]);
     host.assert_unchanged(&crontab);
+
+    for (is_on, status) in [(true, 78), (false, 0)] {
+        let host = Host::new(REPORT);
+        host.configure(&format!(
+            "url = '{url}'\npassword = '{PASSWORD}'\n[run]\nat-most-once = {is_on}\n"
+        ));
+        host.install("--yes").code(status);
+    }
 }
 
 #[test]
