@@ -187,7 +187,7 @@ fn check_ttls_beyond_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = 
         let written = locked.value("ttl")?;
         let ttl = durations::duration(written).ok()?;
         let period = match cli::parse_every(locked.value("every")?).ok()? {
-            Every::Calendar(calendar) => calendar.min_and_max_period().0,
+            Every::Calendar(calendar) => calendar.min_period(),
             Every::Interval(interval) => interval,
         };
         if ttl < period {

@@ -40,7 +40,7 @@ impl Times {
             calendar => calendar?,
         };
         Ok(Some(Self {
-            period: calendar.min_and_max_period().0,
+            period: calendar.min_period(),
             fields,
             spread,
         }))
@@ -104,7 +104,7 @@ impl Times {
         }
 
         Some(Self {
-            period: due.min_and_max_period().0,
+            period: due.min_period(),
             fields,
             spread: self.spread,
         })
@@ -197,7 +197,7 @@ fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
     }
 
     // With a long grace, a line deliberately starts more often than its job is due.
-    let (shortest_gap, _) = due.min_and_max_period();
+    let shortest_gap = due.min_period();
     grace >= shortest_gap / 2 || starts.is_never_later_than(due, grace)
 }
 

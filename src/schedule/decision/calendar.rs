@@ -122,6 +122,11 @@ impl Calendar {
         (shortest, longest)
     }
 
+    /// Like [`Self::min_and_max_period`] without the longest, which takes far longer to find.
+    pub(crate) fn min_period(&self) -> Duration {
+        self.min_period_down_to(Duration::from_secs(60))
+    }
+
     /// Returns the shortest time between two due times, or `floor` if that is longer. Each start
     /// asks for this, so the search ends as soon as the answer is certain.
     pub(crate) fn min_period_down_to(&self, floor: Duration) -> Duration {
@@ -155,6 +160,9 @@ impl Calendar {
     /// Returns whether each due time of `self` is at most `delay` after one of `other`, ignoring
     /// zones.
     pub(crate) fn is_never_later_than(&self, other: &Self, delay: Duration) -> bool {
+        if self.fields == other.fields {
+            return true;
+        }
         let own = self.in_zone(TimeZone::UTC);
         let other = other.in_zone(TimeZone::UTC);
 
