@@ -144,7 +144,7 @@ impl World {
         let (run, mut store) = (&mut self.runs[id], MemoryStore(&mut self.memory));
         let done = match (order, &run.granted) {
             (Intervention::Block, _) => {
-                store.block(&key(), Some(10 * SECOND), &Claimant::default())
+                store.block_all(&[key()], Some(10 * SECOND), &Claimant::default())
             }
             (_, None) => Ok(()),
             (Intervention::Revoke, Some(granted)) => {

@@ -127,16 +127,24 @@ impl<A: Access> Locks for MemoryStore<A> {
         Ok(Page::from_rows(self.holders(None)?, after, limit))
     }
 
-    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
         let mut memory = self.0.lock();
-        let token = memory.next_token();
-        memory.apply(key, |rows, now| {
-            rules::block(rows, key, duration, claimant, token, now)
+        keys.iter().try_for_each(|key| {
+            let token = memory.next_token();
+            memory.apply(key, |rows, now| {
+                rules::block(rows, key, duration, by, token, now)
+            })
         })
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.0.lock().apply(key, rules::unblock)
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        let mut unblocked = Vec::new();
+        for key in keys {
+            if self.0.lock().apply(key, rules::unblock)? {
+                unblocked.push(key.clone());
+            }
+        }
+        Ok(unblocked)
     }
 }
 

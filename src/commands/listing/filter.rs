@@ -168,6 +168,11 @@ impl RowFilter {
         overview.is_filtered = true;
     }
 
+    pub(in crate::commands) fn are_named_keys_held(&self, overview: &Overview) -> bool {
+        let is_held = |key| overview.held_elsewhere.contains(key) || overview.facts(key).is_held();
+        self.keys.iter().all(is_held)
+    }
+
     /// Returns this filter without `--host` and `--expired`, so that it shows all rows of its keys.
     pub(super) fn with_all_rows(&self) -> Self {
         Self {

@@ -13,7 +13,7 @@ pub(super) use self::former_keys::{FormerKeys, for_each_batch_of_keys, keys_in_u
 pub(super) use self::reader::{
     read_overview, read_overview_with_output, read_overview_without_history,
 };
-pub(super) use self::rows::{for_each_page, for_each_row, schedules, waiters};
+pub(super) use self::rows::{for_each_row, waiters};
 pub(super) use self::runs::{is_by_other_command, last_success, read_runs};
 pub(super) use self::similar_keys::{
     did_you_mean, find_similar_key, is_unknown, suggestion_if_unknown,

@@ -36,9 +36,5 @@ pub(in crate::commands) fn status_text(
         ),
     };
 
-    let all_held = filter
-        .keys
-        .iter()
-        .all(|key| overview.held_elsewhere.contains(key) || overview.facts(key).is_held());
-    Ok((text, all_held))
+    Ok((text, filter.are_named_keys_held(&overview)))
 }

@@ -1,12 +1,14 @@
 //! Reads that several commands share: the rows, schedules and skip counters of keys.
 
+use std::collections::HashMap;
+use std::time::Duration;
+
+use anyhow::Error;
+
 use super::Session;
 use crate::lock::{self, Ends, Entry, Holder, Key, Kind, Query, Token};
 use crate::schedule::ScheduleState;
 use crate::system::clock;
-use anyhow::Error;
-use std::collections::HashMap;
-use std::time::Duration;
 
 impl Session {
     /// Returns the rows of a key, except those of writers that wait for shared holders. Such
@@ -56,7 +58,6 @@ impl Session {
                     rows.push(row);
                 }
             }
-            Ok(())
         })?;
         Ok(by_key)
     }
@@ -64,13 +65,13 @@ impl Session {
     /// Passes the [rows](Self::rows) of all keys to `each`, a page at a time.
     pub(in crate::commands) fn for_each_page(
         &mut self,
-        mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
+        mut each: impl FnMut(Vec<Holder>),
     ) -> Result<(), Error> {
         let mut after = None;
         loop {
             let mut page = self.ask(|store| store.page(after.as_ref(), ROWS_PER_PAGE))?;
             page.rows.retain(|row| !row.is_intent());
-            each(page.rows)?;
+            each(page.rows);
 
             after = page.next;
             let Some((key, _)) = &after else {

@@ -8,9 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Error;
 
-use super::listing::{
-    self, FormerKeys, RowFilter, for_each_page, for_each_row, schedules, waiters,
-};
+use super::listing::{self, FormerKeys, RowFilter, for_each_row, waiters};
 use super::session::Session;
 use super::status::watch::watch;
 use crate::cli::StatusArgs;
@@ -53,11 +51,11 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
     }
 }
 
-/// Streams the array, so that it may be of any length.
+/// Prints the array, and returns whether every named key is held.
 fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
     let mut listed = filter.clone();
     listed.former_keys = FormerKeys::None;
-    let overview = listing::read_overview(session, &listed)?;
+    let mut overview = listing::read_overview(session, &listed)?;
     if let Some(unread) = &overview.unread {
         // The JSON array has no field for this warning.
         let advice = format_args!(
@@ -65,26 +63,23 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
             {unread}"
         );
         session.console.advise(&advice);
+        // Nor can it say that the waiters are unknown.
+        overview.waiters = waiters(session, filter)?;
     }
     let diagnoses = &overview.diagnoses;
-    let waiters = waiters(session, filter)?;
 
     let mut array = output::JsonArray::default();
-    let all_held = for_each_page(session, filter, |rows| {
-        let mut text = String::new();
-        for row in &rows {
-            let waiters = waiters.get(&row.grant.key).map_or(&[][..], Vec::as_slice);
-            let diagnosis = diagnoses.get(&row.grant.key);
-            text +=
-                &array.format_element(&Diagnosed::new(StatusRow::new(row, waiters), diagnosis))?;
-        }
-        Ok(output::print(&text)?)
-    })?;
+    for row in &overview.rows {
+        let key = &row.grant.key;
+        let waiters = overview.waiters.get(key).map_or(&[][..], Vec::as_slice);
+        let row = Diagnosed::new(StatusRow::new(row, waiters), diagnoses.get(key));
+        output::print(&array.format_element(&row)?)?;
+    }
 
     let now = clock::host_time();
-    for schedule in schedules(session, filter)? {
+    for schedule in &overview.schedules {
         let diagnosis = diagnoses.get(schedule.job.key());
-        let row = Diagnosed::new(ScheduleJson::new(&schedule, now), diagnosis);
+        let row = Diagnosed::new(ScheduleJson::new(schedule, now), diagnosis);
         output::print(&array.format_element(&row)?)?;
     }
 
@@ -98,7 +93,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     }
 
     output::print(&array.closing_text())?;
-    Ok(all_held)
+    Ok(filter.are_named_keys_held(&overview))
 }
 
 /// Prints the keys, including those that only have a schedule or a service. `--all` appends the history-only keys.

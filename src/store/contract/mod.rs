@@ -11,6 +11,7 @@ pub(crate) mod history;
 use std::any::Any;
 use std::collections::HashMap;
 use std::fmt::Debug;
+use std::slice;
 use std::time::Duration;
 
 use super::contract::answers::{Connected, Initialized, LockingSession, Page, Swept};
@@ -84,6 +85,16 @@ impl dyn Backend + '_ {
         Ok(typed.map(|answer| *answer).collect())
     }
 
+    /// Like [`Locks::block_all`], for one key.
+    pub fn block(&mut self, key: &Key, duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.block_all(slice::from_ref(key), duration, by)
+    }
+
+    /// Removes the block of a key. Returns whether there was one.
+    pub fn unblock(&mut self, key: &Key) -> Result<bool> {
+        Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
+    }
+
     /// Returns the schedule state of a key, or of all keys, by key.
     pub fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         Ok(self.declarations(key)?.schedules)
@@ -144,34 +155,17 @@ pub trait Locks {
     /// more of them in memory.
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page>;
 
-    /// Blocks new grants of a key, or changes the length and the reason (the
-    /// claimant's note) of its block.
-    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()>;
+    /// Blocks new grants of these keys, or changes the length and the reason (the claimant's note)
+    /// of their blocks. After an error, some of them may be blocked.
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()>;
 
-    /// Removes the block of a key. Returns whether there was one.
-    fn unblock(&mut self, key: &Key) -> Result<bool>;
+    /// Removes the blocks of these keys, and returns the keys that had one.
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>>;
 
     /// Returns how many keys to pass to [`block_all`](Locks::block_all) and the other calls for
     /// several keys. It is 1 for a store that would only handle them one by one.
     fn keys_per_call(&self) -> usize {
         1
-    }
-
-    /// Like `block`, for several keys. After an error, some of them may be blocked.
-    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
-        keys.iter()
-            .try_for_each(|key| self.block(key, duration, by))
-    }
-
-    /// Like `unblock`, for several keys. Returns those that were blocked.
-    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
-        let mut unblocked = Vec::new();
-        for key in keys {
-            if self.unblock(key)? {
-                unblocked.push(key.clone());
-            }
-        }
-        Ok(unblocked)
     }
 }
 

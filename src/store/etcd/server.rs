@@ -174,10 +174,14 @@ impl KvBackend for EtcdBackend {
                 return Err(StoreError::Unavailable(text));
             }
 
-            let all = keys::parse_snapshots(&pairs, self.0.now());
+            let mut all = keys::parse_snapshots(&pairs, self.0.now());
+            if !range.more {
+                return Ok(all);
+            }
             // The last key may not be complete.
-            if !range.more || all.len() > limit as usize {
-                return Ok(all.into_iter().take(limit as usize).collect());
+            all.pop();
+            if all.len() >= limit as usize {
+                return Ok(all);
             }
 
             // The smallest key after the last one is that key with a zero byte appended.

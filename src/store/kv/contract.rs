@@ -34,8 +34,8 @@ pub(crate) trait KvBackend: Debug + Send {
         Ok(())
     }
 
-    /// Returns up to `limit` keys that sort after `after`, in byte order. A shorter page is the
-    /// last.
+    /// Returns the next `limit` keys after `after`, in byte order, or more if the server has sent them
+    /// anyway. A shorter page is the last.
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;
 
     /// Sleeps until the key may be free and this waiter is first, or for `limit`.

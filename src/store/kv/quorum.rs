@@ -27,8 +27,8 @@ use crate::store::contract::{Admin, History, Link, Locks, Records};
 use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::queue::Queue;
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Released,
-    Renewed, Result, Revive, StoreError, Swept,
+    Acquired, Canceller, Connected, End, Finding, Page, Released, Renewed, Result, Revive,
+    StoreError, Swept,
 };
 use crate::system::clock::{self, Tick};
 
@@ -538,15 +538,18 @@ impl<C: KvBackend> Locks for Quorum<C> {
         Ok(Page::from_rows(self.holders(None)?, after, limit))
     }
 
-    fn block(&mut self, key: &Key, duration: Option<Duration>, by: &Claimant) -> Result<()> {
-        self.ask_majority(|server| server.block(key, duration, by))
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.ask_majority(|server| server.block_all(keys, duration, by))
             .map(drop)
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        Ok(self
-            .ask_majority(|server| server.unblock(key))?
-            .contains(&true))
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        let mut unblocked = self
+            .ask_majority(|server| server.unblock_all(keys))?
+            .concat();
+        unblocked.sort();
+        unblocked.dedup();
+        Ok(unblocked)
     }
 }
 
@@ -635,14 +638,6 @@ impl<C: KvBackend> Admin for Quorum<C> {
         Ok(most.unwrap_or_default())
     }
 
-    fn init(&mut self) -> Result<Initialized> {
-        Ok(Initialized::Unchanged)
-    }
-
-    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
-        Ok(None)
-    }
-
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let answers = self.ask_majority(|server| server.examine())?;
         let summary = format!("{} of {} are responding", answers.len(), self.servers.len());
@@ -680,21 +675,9 @@ impl<C: KvBackend> Admin for Quorum<C> {
     fn cluster_id(&mut self) -> Result<Option<String>> {
         self.first_answer(Admin::cluster_id)
     }
-
-    fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {
-        Ok(None)
-    }
-
-    fn blockers(&mut self) -> Result<Vec<String>> {
-        Ok(Vec::new())
-    }
 }
 
 impl<C: KvBackend> Link for Quorum<C> {
-    fn prepare(&mut self) {}
-
-    fn rest(&mut self) {}
-
     fn forget_refusals(&mut self) {
         self.servers.iter_mut().for_each(Link::forget_refusals);
     }
@@ -703,10 +686,6 @@ impl<C: KvBackend> Link for Quorum<C> {
         let mut connected = self.servers.iter_mut().find_map(Link::take_connected)?;
         connected.advice = self.advice.take().or(connected.advice);
         Some(connected)
-    }
-
-    fn needs_disconnect(&self) -> bool {
-        true
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {

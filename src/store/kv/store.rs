@@ -19,13 +19,13 @@ use crate::store::contract::{Admin, History, Link, Locks, Records};
 use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::queue::{Queue, WaiterAhead};
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Initialized, LockingSession, Page, Released,
-    Renewed, Result, Revive, SWEEP_BATCH_SIZE, StoreError, Swept,
+    Acquired, Canceller, Connected, End, Finding, Page, Released, Renewed, Result, Revive,
+    SWEEP_BATCH_SIZE, StoreError, Swept,
 };
 use crate::system::clock::{self, Tick};
 
 /// The page size for listing keys.
-const KEYS_PER_PAGE: u32 = 500;
+const KEYS_PER_PAGE: u32 = 1000;
 /// How often a change is retried because other clients have changed the key.
 const MAX_ATTEMPTS: u32 = 20;
 
@@ -290,15 +290,15 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Reads one key, or all.
     pub(super) fn read_snapshots(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
-        self.begin_operation();
         if let Some(key) = key {
-            return Ok(vec![self.read(key)?]);
+            return Ok(vec![self.begin_operation().read(key)?]);
         }
 
         let mut all: Vec<Snapshot> = Vec::new();
         loop {
             let last = all.last().map(|snapshot| &snapshot.key);
-            let more = self.cells.list(last, KEYS_PER_PAGE)?;
+            // Each page has its own time limit, or a large store on a distant server could never be listed.
+            let more = self.begin_operation().cells.list(last, KEYS_PER_PAGE)?;
             if more.first().is_some_and(|next| Some(&next.key) <= last) {
                 let text = "cannot list all keys, because the server keeps returning the same ones";
                 return Err(StoreError::Unavailable(text.into()));
@@ -505,15 +505,23 @@ impl<C: KvBackend> Locks for KvStore<C> {
         Ok(Page { rows, next })
     }
 
-    fn block(&mut self, key: &Key, duration: Option<Duration>, by: &Claimant) -> Result<()> {
-        self.begin_operation().apply(key, |rows, now| {
-            rules::block(rows, key, duration, by, UNKNOWN_TOKEN, now)
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        keys.iter().try_for_each(|key| {
+            self.begin_operation().apply(key, |rows, now| {
+                rules::block(rows, key, duration, by, UNKNOWN_TOKEN, now)
+            })
         })
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.begin_operation().read(key)?;
-        self.apply(key, rules::unblock)
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        let mut unblocked = Vec::new();
+        for key in keys {
+            self.begin_operation().read(key)?;
+            if self.apply(key, rules::unblock)? {
+                unblocked.push(key.clone());
+            }
+        }
+        Ok(unblocked)
     }
 }
 
@@ -608,14 +616,6 @@ impl<C: KvBackend> Admin for KvStore<C> {
         Ok(swept)
     }
 
-    fn init(&mut self) -> Result<Initialized> {
-        Ok(Initialized::Unchanged)
-    }
-
-    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
-        Ok(None)
-    }
-
     fn examine(&mut self) -> Result<Vec<Finding>> {
         self.begin_operation().cells.examine()
     }
@@ -627,21 +627,9 @@ impl<C: KvBackend> Admin for KvStore<C> {
     fn cluster_id(&mut self) -> Result<Option<String>> {
         self.begin_operation().cells.cluster_id()
     }
-
-    fn locking_session(&mut self, _: &Grant) -> Result<Option<LockingSession>> {
-        Ok(None)
-    }
-
-    fn blockers(&mut self) -> Result<Vec<String>> {
-        Ok(Vec::new())
-    }
 }
 
 impl<C: KvBackend> Link for KvStore<C> {
-    fn prepare(&mut self) {}
-
-    fn rest(&mut self) {}
-
     fn forget_refusals(&mut self) {
         if let Some(dialer) = self.cells.dialer() {
             dialer.server.forget_refusals();
@@ -650,10 +638,6 @@ impl<C: KvBackend> Link for KvStore<C> {
 
     fn take_connected(&mut self) -> Option<Connected> {
         self.cells.dialer_mut()?.take_connection_report()
-    }
-
-    fn needs_disconnect(&self) -> bool {
-        true
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {

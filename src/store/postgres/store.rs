@@ -425,14 +425,6 @@ impl Locks for PostgresStore {
         self.client.page(after, limit)
     }
 
-    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.block_all(slice::from_ref(key), duration, claimant)
-    }
-
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
-    }
-
     fn keys_per_call(&self) -> usize {
         KEYS_PER_CALL
     }

@@ -175,8 +175,8 @@ impl Locks for Connection {
         self.read(|store| Locks::page(store, after, limit))
     }
 
-    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.write(|store| Locks::block(store, key, duration, claimant))
+    fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.write(|store| store.block_all(keys, duration, by))
     }
 
     /// With 1, a command could start threads, which belong to no simulated host.
@@ -184,8 +184,8 @@ impl Locks for Connection {
         100
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.write(|store| Locks::unblock(store, key))
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
+        self.write(|store| store.unblock_all(keys))
     }
 }
 

@@ -323,3 +323,58 @@ fn long_work_shows_its_progress_only_on_a_terminal() {
         }
     }
 }
+
+/// Writes a crontab, and returns its path.
+fn write_daily_jobs(host: &TestStore<'_>, count: u32) -> String {
+    let entry = |job| format!("0 2 * * * dblock run --every 1d -k job-{job} true\n");
+    let crontab: String = (1..=count).map(entry).collect();
+    std::fs::write(host.file("jobs"), crontab).expect("a file");
+    host.file("jobs").display().to_string()
+}
+
+#[test]
+fn slow_a_listing_may_take_longer_than_the_timeout_on_redis() {
+    let (server, host) = (Redis::start(&[]), TestStore::embedded());
+    let run = |line: &str, url: &str| {
+        let shell = host.shell(line).env("DBLOCK_URL", url);
+        shell.env(PASSWORD_VARIABLE, PASSWORD).run_long().code(0)
+    };
+    let jobs = write_daily_jobs(&host, 4500);
+    let declare = format!("dblock crontab --declare --format user {jobs} >/dev/null");
+    run(&declare, &server.url(0));
+
+    // Five pages take five seconds.
+    let proxy = Proxy::start(server.port());
+    proxy.delay_answers(std::time::Duration::from_secs(1));
+    let [port, proxy_port] = [server.port(), proxy.port()].map(|port| format!(":{port}"));
+    let url = server.url(0).replace(&port, &proxy_port);
+    run("dblock status --keys --connect-timeout 4s | wc -l", &url).stdout("4500\n");
+}
+
+#[test]
+fn work_on_many_keys_shows_its_progress_only_on_a_terminal() {
+    let store = TestStore::on_server();
+    let jobs = write_daily_jobs(&store, 300);
+
+    // The line appears after half a second, and each command needs more than five answers for its keys.
+    let (url, proxy) = store.proxy();
+    proxy.delay_answers(std::time::Duration::from_millis(100));
+
+    for (command, verb) in [
+        (
+            &*format!("crontab --declare --format user {jobs} >/dev/null"),
+            "declared",
+        ),
+        ("block --match 'job-*' --for 1h", "blocked"),
+        ("unblock --match 'job-*'", "unblocked"),
+    ] {
+        let mut terminal =
+            Terminal::of(&store, &format!("env DBLOCK_URL='{url}' dblock {command}"));
+        terminal.expect(&format!("{verb} 300 of 300 keys"));
+        terminal.end().code(0);
+    }
+
+    let line = format!("dblock block --match 'job-*' --for 1h --url '{url}'");
+    let piped = store.shell(&line).run().code(0);
+    assert!(!piped.stderr_text().contains("of 300 keys"), "{piped:?}");
+}

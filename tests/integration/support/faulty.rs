@@ -125,17 +125,17 @@ impl Locks for Client {
         self.call(|store| store.page(after, limit))
     }
 
-    fn block(
+    fn block_all(
         &mut self,
-        key: &Key,
+        keys: &[Key],
         duration: Option<Duration>,
-        claimant: &Claimant,
+        by: &Claimant,
     ) -> Result<(), StoreError> {
-        self.call(|store| store.block(key, duration, claimant))
+        self.call(|store| store.block_all(keys, duration, by))
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool, StoreError> {
-        self.call(|store| store.unblock(key))
+    fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>, StoreError> {
+        self.call(|store| store.unblock_all(keys))
     }
 }
 

@@ -3,6 +3,7 @@
 mod refusals;
 
 use std::collections::BTreeMap;
+use std::slice;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -265,7 +266,9 @@ fn each_lease_step_takes_one_exchange() {
 fn a_grant_does_not_rely_on_a_read_of_only_some_slots() {
     let memory = FakeBackend::default();
     let request = request(Terms::default());
-    let block = memory.open().block(&request.key, None, &request.claimant);
+    let block = memory
+        .open()
+        .block_all(slice::from_ref(&request.key), None, &request.claimant);
     block.expect("a block");
 
     let mut store = memory.open();
@@ -384,7 +387,7 @@ fn closed_server_still_records_schedules() {
     memory.server().closed_until = 60_000;
     let key = grant.key.clone();
     store
-        .block(&key, None, &Claimant::default())
+        .block_all(slice::from_ref(&key), None, &Claimant::default())
         .expect("a block");
     let row = store.holders(Some(&key)).expect("rows").remove(0);
     let every = Some(Duration::from_secs(3600));
@@ -534,7 +537,10 @@ fn a_majority_decides_whether_a_key_is_blocked() {
         let servers = three();
         let mut store = quorum(&servers);
         let block = |server: &FakeBackend| {
-            let blocked = server.open().block(&key, None, &Claimant::default());
+            let blocked =
+                server
+                    .open()
+                    .block_all(slice::from_ref(&key), None, &Claimant::default());
             blocked.expect("an answer");
         };
         // The lagging server has missed an `unblock`.

@@ -3,7 +3,6 @@
 mod attempt;
 mod release;
 
-use std::slice;
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
@@ -204,14 +203,6 @@ impl Locks for MysqlStore {
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.client.page(after, limit)
-    }
-
-    fn block(&mut self, key: &Key, duration: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.block_all(slice::from_ref(key), duration, claimant)
-    }
-
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
     }
 
     fn keys_per_call(&self) -> usize {
