@@ -4,7 +4,7 @@
 //! message at worst, and never the loss of one. A batch that is refused is offered in smaller parts. If
 //! the smallest fails too, the round ends, and the next round plans anew from what is true then.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Error;
 
@@ -35,20 +35,19 @@ pub(crate) trait Effects {
     fn may_be_too_long(&self, _delivery_error: &Error) -> bool {
         false
     }
-    fn amend_rows(
+    /// Applies a rule to the rows of each of these keys.
+    fn amend_jobs(
         &mut self,
-        key: &Key,
-        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+        keys: &[Key],
+        rule: &(dyn Fn(&Key, &mut Rows, Now) + Sync),
     ) -> Result<(), Error>;
-    /// Like `amend`, for a rule that uses only these slots.
+    /// Applies a rule that uses only these slots of a key.
     fn amend_slots(
         &mut self,
         key: &Key,
-        _slots: &[u16],
+        slots: &[u16],
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
-    ) -> Result<(), Error> {
-        self.amend_rows(key, rule)
-    }
+    ) -> Result<(), Error>;
     /// Returns whether the file could be written.
     fn save_memory(&mut self, memory: &HostMemory) -> bool;
     fn set_outage_mark(&mut self, since: Option<HostTime>);
@@ -209,44 +208,18 @@ impl Round {
         slots.extend(stored.ledger.update(entries));
         self.write_pages(&stored.ledger, slots, io)?;
 
+        let mut marked = BTreeMap::new();
         for update in batch {
             self.memory.incidents.note_sent(update);
-            self.record_in_job_records(update, io)?;
+            if update.changes_job_records() {
+                marked.insert(&update.key, update);
+            }
         }
-        Ok(())
-    }
 
-    fn record_in_job_records(
-        &self,
-        update: &KeyUpdate,
-        io: &mut impl Effects,
-    ) -> Result<(), Error> {
-        let key = &update.key;
-        if update.has_suspicion() {
-            io.amend_rows(key, &|rows, now| {
-                records::mark_suspicion_notified(rows, &self.recipient, now)
-            })?;
-        }
-        if let Some(last) = update.last_restart {
-            io.amend_rows(key, &|rows, now| {
-                records::mark_restarts_notified(rows, &self.recipient, last, now)
-            })?;
-        }
-        for notice in update.host_notices() {
-            io.amend_rows(key, &|rows, now| {
-                schedule::mark_notice_sent(rows, notice.id, now)
-            })?;
-        }
-        if update.has_unnoted_block {
-            io.amend_rows(key, &schedule::note_block)?;
-        }
-        // This takes the miss off the list of `status`.
-        if let Some(last) = update.last_miss {
-            io.amend_rows(key, &|rows, now| {
-                records::mark_gap_notified(rows, last, now)
-            })?;
-        }
-        Ok(())
+        let keys = Vec::from_iter(marked.keys().copied().cloned());
+        io.amend_jobs(&keys, &|key, rows, now| {
+            marked[key].record_as_sent(&self.recipient, rows, now);
+        })
     }
 
     fn write_pages(
@@ -260,5 +233,31 @@ impl Round {
             io.amend_slots(key, slots, &|rows, now| ledger.write(key, slots, rows, now))?;
         }
         Ok(())
+    }
+}
+
+impl KeyUpdate {
+    /// Returns whether [`Self::record_as_sent`] has anything to write.
+    fn changes_job_records(&self) -> bool {
+        self.is_tracked_in_job_records() || self.has_unnoted_block || self.last_miss.is_some()
+    }
+
+    fn record_as_sent(&self, recipient: &Key, rows: &mut Rows, now: Now) {
+        if self.has_suspicion() {
+            records::mark_suspicion_notified(rows, recipient, now);
+        }
+        if let Some(last) = self.last_restart {
+            records::mark_restarts_notified(rows, recipient, last, now);
+        }
+        for notice in self.host_notices() {
+            schedule::mark_notice_sent(rows, notice.id, now);
+        }
+        if self.has_unnoted_block {
+            schedule::note_block(rows, now);
+        }
+        // This takes the miss off the list of `status`.
+        if let Some(last) = self.last_miss {
+            records::mark_gap_notified(rows, last, now);
+        }
     }
 }

@@ -349,7 +349,20 @@ impl Effects for Host {
         Ok(())
     }
 
-    fn amend_rows(&mut self, _: &Key, _: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
+    fn amend_jobs(
+        &mut self,
+        _: &[Key],
+        _: &(dyn Fn(&Key, &mut Rows, Now) + Sync),
+    ) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn amend_slots(
+        &mut self,
+        _: &Key,
+        _: &[u16],
+        _: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<(), Error> {
         anyhow::ensure!(!self.is_read_only, "the store is read-only");
         Ok(())
     }

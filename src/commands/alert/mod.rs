@@ -7,6 +7,7 @@ mod files;
 mod ledger_lock;
 mod recipient;
 
+use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::Error;
@@ -17,7 +18,8 @@ use self::recipient::{Recipient, Undelivered};
 use super::listing::{
     FormerKeys, Purpose, RowFilter, keys_in_use, read_overview_with_output, read_runs,
 };
-use super::session::Session;
+use super::session::{FEW_KEYS, Session};
+use super::shared::batches::for_each_batch;
 use crate::alert::{
     AlertReport, Effects, HostMemory, KeyUpdate, Reading, Round, RoundPlan, StoredLedger,
 };
@@ -28,6 +30,7 @@ use crate::health::Overview;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Key, Now, State};
 use crate::output;
+use crate::schedule::ScheduleState;
 use crate::store::{Amendment, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::moment::{HostTime, StoreTime};
@@ -194,10 +197,7 @@ impl Host {
             let lock = LedgerLock::take(&ledger_key, self.session.settings()?, deadline)?;
 
             let current = self.read_ledger()?;
-            let mut schedules = Vec::new();
-            for key in changes.keys_to_read_again() {
-                schedules.extend(self.session.ask(|store| store.schedules(Some(key)))?);
-            }
+            let schedules = self.read_schedules(&Vec::from_iter(changes.keys_to_read_again()))?;
             let is_overtaken = round.has_other_host_notified(changes, &current, &schedules);
             self.was_overtaken |= is_overtaken;
 
@@ -297,6 +297,19 @@ impl Host {
         true
     }
 
+    /// Returns the schedules of at least these keys.
+    fn read_schedules(&mut self, keys: &[&Key]) -> Result<Vec<ScheduleState>, Error> {
+        if keys.len() > FEW_KEYS {
+            return self.session.ask(|store| store.schedules(None));
+        }
+
+        let mut schedules = Vec::new();
+        for key in keys {
+            schedules.extend(self.session.ask(|store| store.schedules(Some(key)))?);
+        }
+        Ok(schedules)
+    }
+
     fn read_ledger(&mut self) -> Result<StoredLedger, Error> {
         let answers = self.session.ask(|store| {
             store.amend(&self.recipient.key, |rows, now| {
@@ -363,13 +376,19 @@ impl Effects for Host {
         Undelivered::is_refusal(delivery_error)
     }
 
-    fn amend_rows(
+    fn amend_jobs(
         &mut self,
-        key: &Key,
-        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+        keys: &[Key],
+        rule: &(dyn Fn(&Key, &mut Rows, Now) + Sync),
     ) -> Result<(), Error> {
-        renew_lock_if_due(&mut self.lock);
-        self.session.ask(|store| store.amend(key, rule).map(drop))
+        let lock = Mutex::new(&mut self.lock);
+        for_each_batch(&mut self.session, keys, "updated", |session, keys| {
+            // Otherwise another connection's thread is renewing it.
+            if let Ok(mut lock) = lock.try_lock() {
+                renew_lock_if_due(&mut lock);
+            }
+            session.ask(|store| store.amend_all(keys, rule))
+        })
     }
 
     fn amend_slots(

@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use crate::support::fleet::{Fleet, on_every_fleet};
+use crate::support::faketime::FalseClock;
+use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet};
+use crate::support::server::Server;
 use crate::support::store::TestStore;
 
 /// More than a SQL store takes in one call.
@@ -73,6 +75,33 @@ fn round_trips_do_not_grow_with_each_job(store: TestStore<'_>) {
         let lines = history.text().lines().filter(|line| line.contains(what));
         assert_eq!(lines.count(), JOBS, "{}", history.text());
     }
+}
+
+#[test]
+fn an_alert_records_many_misses_in_few_round_trips() {
+    let clock = FalseClock::new();
+    let server = Server::start_under(&clock, "UTC");
+    let store = TestStore::on(&server);
+    let (url, proxy) = store.proxy();
+    let mut fleet = Fleet::under(clock, store);
+    fleet.url = url;
+
+    let jobs = 40;
+    for night in ["01-04 02:00", "01-06 02:00"] {
+        for job in 1..=jobs {
+            let run = format!("run {NIGHTLY} --key $K-{job} true");
+            fleet.at(night).dblock(&run).code(0);
+        }
+    }
+
+    let before = proxy.round_trips();
+    let alert = fleet.dblock("alert").code(0);
+    let count = proxy.round_trips() - before;
+
+    assert!(alert.text().contains("MISSED"), "{alert:?}");
+    assert!(count < 2 * jobs, "{count} round trips");
+    assert!(!fleet.dblock("status").text().contains("MISSED"));
+    fleet.dblock("alert").code(0).stdout("");
 }
 
 #[test]
