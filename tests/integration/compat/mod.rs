@@ -176,6 +176,7 @@ mod beside_a47116f2 {
         state::two_jobs_under_one_key_are_noticed,
         state::a_retired_job_stays_recovered,
         state::a_resolved_job_stays_recovered,
+        state::a_leftover_test_lease_causes_no_exchange_of_alerts,
         state::an_older_host_takes_over_after_a_shutdown,
         state::cancelled_runs_cause_no_contradictions,
         state::a_flapping_job_causes_no_contradictions,
