@@ -25,6 +25,10 @@ const STATUS: &str = "status";
 const DECLARE: &str = "crontab --declare --format user jobs";
 const BLOCK: &str = "block --match job-* --for 2h";
 const UNBLOCK: &str = "unblock --match job-*";
+const RELEASE_HOST: &str = "force-release --host HOST --yes";
+
+/// How many locks a host holds when it is released, however many jobs the fleet has.
+const LOCKS_OF_HOST: u32 = 50;
 
 /// The commands for healthy jobs, in an order in which each has work to do.
 const WHILE_HEALTHY: &[&str] = &[
@@ -33,9 +37,12 @@ const WHILE_HEALTHY: &[&str] = &[
     "status --json",
     "status --check",
     "status job-1",
+    "hosts",
     "metrics",
+    "metrics job-1",
     "alert",
     "history",
+    "history --summary",
     "history --since 7d --timeline",
     "run --key single true",
     "acquire --key single --ttl 1h",
@@ -44,6 +51,7 @@ const WHILE_HEALTHY: &[&str] = &[
     "release --key single --owner OWNER",
     "acquire --key other --ttl 1h",
     "force-release other --yes",
+    RELEASE_HOST,
     "block job-1",
     "unblock job-1",
     BLOCK,
@@ -58,7 +66,7 @@ const WHILE_HEALTHY: &[&str] = &[
 const WHILE_OVERDUE: &[&str] = &[
     "status",
     "status --json",
-    "alert --command true",
+    "alert --command true --name NAME",
     "resolve --match job-* --yes --reason done",
 ];
 
@@ -108,10 +116,13 @@ fn measure_with(report: &mut Report, jobs: u32) {
     set_latency(servers, Duration::ZERO);
     at_once(&subjects, |store| store.declare(jobs, "* * * * *"));
     for (costs, store) in near.iter_mut().zip(&subjects) {
-        costs.extend(store.time_overdue());
+        costs.extend(store.time_overdue(jobs, "near"));
     }
     set_latency(servers, LATENCY);
-    for (costs, more) in far.iter_mut().zip(at_once(servers, Subject::time_overdue)) {
+    for (costs, more) in far
+        .iter_mut()
+        .zip(at_once(servers, |store| store.time_overdue(jobs, "far")))
+    {
         costs.extend(more);
     }
 
@@ -207,11 +218,20 @@ impl Subject {
     }
 
     fn time_healthy(&self, jobs: u32) -> Vec<Cost> {
-        self.write_crontab(jobs, "0 0 29 2 *");
+        let in_half_a_day = (jiff::Timestamp::now().as_second() / 3600 + 12) % 24;
+        self.write_crontab(jobs, &format!("0 {in_half_a_day} * * *"));
+        let host = nix::unistd::gethostname().expect("a host name");
         let mut owner = String::new();
         let mut costs = Vec::new();
         for &command in WHILE_HEALTHY {
-            let (cost, output) = self.time(&command.replace("OWNER", &owner));
+            if command == RELEASE_HOST {
+                for lock in 1..=LOCKS_OF_HOST {
+                    self.time(&format!("acquire --key held-{lock} --ttl 1h"));
+                }
+            }
+
+            let line = command.replace("OWNER", &owner);
+            let (cost, output) = self.time(&line.replace("HOST", &host.to_string_lossy()));
             let command = command.to_owned();
             if command == DECLARE {
                 self.add_history();
@@ -223,16 +243,25 @@ impl Subject {
         costs
     }
 
-    fn time_overdue(&self) -> Vec<Cost> {
+    /// `recipient` has to be new, so that the alert has every job to report.
+    fn time_overdue(&self, jobs: u32, recipient: &str) -> Vec<Cost> {
+        // Keys are declared and resolved in byte order, so this one is the last to fall due.
+        let last = (1..=jobs).map(|job| format!("job-{job}")).max();
+        // An alert overlooks a single missed start, so it speaks later than `status` does.
+        let alert = format!(
+            "alert --match {} --name {recipient}",
+            last.expect("there are jobs")
+        );
+
         let deadline = Instant::now() + Duration::from_secs(300);
-        while !self.time("status job-1").1.contains("overdue for") {
+        while !self.time(&alert).1.contains("NOT TRIED") {
             assert!(Instant::now() < deadline, "{}: not overdue", self.name);
-            thread::sleep(Duration::from_secs(1));
+            thread::sleep(Duration::from_secs(5));
         }
 
         let time = |command: &&str| Cost {
             command: format!("overdue: {command}"),
-            ..self.time(command).0
+            ..self.time(&command.replace("NAME", recipient)).0
         };
         WHILE_OVERDUE.iter().map(time).collect()
     }
