@@ -84,7 +84,7 @@ fn install_says_who_gets_all_alerts_if_there_are_several_mailtos() {
             "{first}\n{NIGHTLY}/opt/a\nMAILTO=data\n{NIGHTLY}/opt/b\n"
         ));
         let screen = host
-            .shell("yes '' | script -qec 'dblock crontab --install' /dev/null")
+            .shell("yes '' | head -n 20 | script -qec 'dblock crontab --install' /dev/null")
             .run()
             .code(0);
 

@@ -132,7 +132,9 @@ fn install_offers_no_alert_line_without_a_mailto() {
     };
     site.write("old", REPORT);
     let screen = site
-        .run("crontab old && yes '' | script -qec 'dblock crontab --install' /dev/null")
+        .run(
+            "crontab old && yes '' | head -n 20 | script -qec 'dblock crontab --install' /dev/null",
+        )
         .code(0);
     assert!(
         screen.text().contains("MAILTO=ADDRESS"),
