@@ -5,12 +5,12 @@ use std::fs;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::support::dblock::Dblock;
+use crate::support::fleet::{Fleet, on_fleets_with_one_clock};
 use crate::support::on_sql_stores;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
 
 on_sql_stores!(
-    slow_each_tick_has_one_success_whatever_hosts_and_clocks_do,
     a_tick_is_not_lost_with_the_host_that_runs_it,
     a_job_that_fails_is_not_retried_by_default,
     a_job_that_fails_is_run_by_the_next_host_if_it_has_a_try_left,
@@ -21,15 +21,7 @@ on_sql_stores!(
     an_overdue_job_is_trouble_until_it_is_retired,
 );
 
-const SECOND: i64 = 1000;
-const MINUTE: i64 = 60 * SECOND;
-
-/// Ages the last success.
-fn pass(store: &TestStore, length: i64) {
-    store.query(&format!(
-        "UPDATE dblock_lock SET done_until = done_until - {length}"
-    ));
-}
+on_fleets_with_one_clock!(slow_each_tick_has_one_success_whatever_hosts_and_clocks_do);
 
 /// Returns what cron starts on a host once an hour. A busy machine would lose a shorter lease.
 fn hourly(store: &TestStore) -> Dblock {
@@ -40,27 +32,28 @@ fn host(store: &TestStore, job: &str) -> Running {
     hourly(store).job(job).start()
 }
 
-/// Three hosts, whose clocks are 0.4 s, 30 s and 5 min apart. At every third tick, the first one
+/// Hosts start the job a moment, 30 s and 5 min after the first. At every third tick, the first one
 /// dies in the middle of its run.
-fn slow_each_tick_has_one_success_whatever_hosts_and_clocks_do(store: &TestStore) {
-    const TICKS: usize = 20;
-    let runs = store.file("runs");
-    let job = format!("echo >> '{}'", runs.display());
-    for tick in 0..TICKS {
-        if tick % 3 == 0 {
-            let first = hourly(store).hold("exec sleep 60");
+fn slow_each_tick_has_one_success_whatever_hosts_and_clocks_do(fleet: &Fleet) {
+    const HOURLY: &str = "--every 1h --ttl 4s";
+    for hour in 0..20 {
+        let at = |minutes: &str| fleet.at(&format!("01-04 {hour:02}:{minutes}"));
+        at("00");
+        if hour % 3 == 0 {
+            let mut first = fleet.cron(HOURLY, "echo $$; exec sleep 60");
+            first.job();
             first.signal(SIGKILL);
             first.wait().signal(SIGKILL);
         }
-        for behind in [400, 30 * SECOND, 5 * MINUTE] {
-            host(store, &job).wait().code(0).quiet().stdout("");
-            pass(store, behind);
-        }
-        host(store, &job).wait().code(0).quiet().stdout("");
-        pass(store, 55 * MINUTE - 30 * SECOND - 400);
+
+        let runs = [
+            fleet.runs(HOURLY),
+            fleet.runs(HOURLY),
+            at("00:30").runs(HOURLY),
+            at("05").runs(HOURLY),
+        ];
+        assert_eq!(runs, [true, false, false, false], "at hour {hour}");
     }
-    let runs = fs::read_to_string(&runs).expect("it was run");
-    assert_eq!(runs.lines().count(), TICKS);
 }
 
 fn a_tick_is_not_lost_with_the_host_that_runs_it(store: &TestStore) {

@@ -199,7 +199,7 @@ impl Month<'_> {
             .find_map(|line| line.trim().strip_prefix("do now"))
             .expect("a command");
         self.fleet
-            .shell("sh -c \"$PASTED\"")
+            .shell_on("web-1", "sh -c \"$PASTED\"")
             .env("PASTED", command)
             .run()
             .code(0);
