@@ -146,8 +146,11 @@ fn timing_many_distant_clients_do_not_delay_a_renewal() {
     ));
 }
 
-/// Time between two crashes of the server.
-const CRASHES: Duration = Duration::from_secs(5);
+const FIRST_CRASH: Duration = Duration::from_secs(5);
+
+/// A crash can leave the holder's entry in the queue, and the waiters then give it five seconds to
+/// come back. Crashes in quicker succession would stop the queue without any lease being left behind.
+const BETWEEN_CRASHES: Duration = Duration::from_secs(12);
 
 /// A server that is back within seconds costs no job its lease, so each one finishes without an
 /// overlap.
@@ -177,8 +180,12 @@ fn twelve_processes_take_turns_while_the_server_is_killed_again_and_again() {
     let mut crashes = 0;
     let statuses = thread::scope(|scope| {
         let loops = [(); 12].map(|()| scope.spawn(take_turns));
-        while crashes == 0 || Instant::now() + CRASHES < end {
-            thread::sleep(CRASHES);
+        while crashes == 0 || Instant::now() + BETWEEN_CRASHES < end {
+            thread::sleep(if crashes == 0 {
+                FIRST_CRASH
+            } else {
+                BETWEEN_CRASHES
+            });
             server.kill();
             server.start_again();
             crashes += 1;
