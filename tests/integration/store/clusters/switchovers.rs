@@ -200,11 +200,15 @@ impl Haproxy {
     fn lead_to(&self, target: &Server) {
         let mut control = TcpStream::connect(("127.0.0.1", self.control_port)).expect("HAProxy");
         let port = target.port();
-        writeln!(
-            control,
-            "set server mysql/primary addr 127.0.0.1 port {port}"
-        )
-        .expect("sent");
+        // In one write, because HAProxy can overlook a newline that arrives by itself.
+        let command = format!(
+            "set server mysql/primary addr 127.0.0.1 port {port}
+"
+        );
+        control.write_all(command.as_bytes()).expect("sent");
+        control
+            .set_read_timeout(Some(wait::LIMIT))
+            .expect("a timeout");
         let mut answer = String::new();
         control.read_to_string(&mut answer).expect("an answer");
         assert!(answer.contains("port changed"), "{answer}");
