@@ -29,7 +29,7 @@ use crate::exit::{Exit, Status};
 use crate::health::Overview;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Key, Now, State};
-use crate::output;
+use crate::output::{self, ProgressLine};
 use crate::schedule::ScheduleState;
 use crate::store::{Amendment, StoreError};
 use crate::system::clock::{self, Tick};
@@ -107,6 +107,8 @@ struct Host {
     started: Tick,
     /// Whether another host has notified the recipient since this one started.
     was_overtaken: bool,
+    messages_sent: usize,
+    progress: ProgressLine,
 }
 
 impl Host {
@@ -117,6 +119,8 @@ impl Host {
         memory_file: Option<MemoryFile>,
     ) -> Self {
         Self {
+            progress: ProgressLine::shown_if_slow(session.console),
+            messages_sent: 0,
             session,
             recipient,
             outage_mark,
@@ -363,13 +367,23 @@ impl Effects for Host {
             return Ok(());
         };
 
+        // The recipient's command may print.
+        self.progress.clear();
+
         // As long as a message can have fewer keys, it loses no detail.
         let renew = &mut || renew_lock_if_due(&mut self.lock);
         if report.has_several_keys() {
-            self.recipient.deliver(&message, renew)
+            self.recipient.deliver(&message, renew)?;
         } else {
-            self.recipient.deliver_or_shorten(&message, renew)
+            self.recipient.deliver_or_shorten(&message, renew)?;
         }
+
+        self.messages_sent += 1;
+        if self.messages_sent > 1 {
+            let line = format!("sent {} messages so far", self.messages_sent);
+            self.progress.update(&line);
+        }
+        Ok(())
     }
 
     fn may_be_too_long(&self, delivery_error: &Error) -> bool {

@@ -83,12 +83,15 @@ pub(in crate::commands) fn read_overview_without_history(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<Overview, Error> {
-    let locks = read_lock_table(session, filter)?;
-    Ok(Overview {
-        now: clock::host_time(),
-        suggester: Suggester::current(),
-        waiters: waiters(session, filter)?,
-        ..locks
+    session.with_progress(|session| {
+        let locks = read_lock_table(session, filter)?;
+        session.show_progress("reading the waiters");
+        Ok(Overview {
+            now: clock::host_time(),
+            suggester: Suggester::current(),
+            waiters: waiters(session, filter)?,
+            ..locks
+        })
     })
 }
 

@@ -308,6 +308,7 @@ fn long_work_shows_its_progress_only_on_a_terminal() {
     for (command, progress) in [
         ("history --timeline", "301 entries so far"),
         ("gc --keep 1h", "deleted 300 history entries"),
+        ("hosts", "reading the schedules"),
     ] {
         let line = format!("dblock {command} --connect-timeout 20s --url '{url}'");
         for is_watched in [true, false] {
@@ -377,4 +378,20 @@ fn work_on_many_keys_shows_its_progress_only_on_a_terminal() {
     let line = format!("dblock block --match 'job-*' --for 1h --url '{url}'");
     let piped = store.shell(&line).run().code(0);
     assert!(!piped.stderr_text().contains("of 300 keys"), "{piped:?}");
+}
+
+#[test]
+fn an_alert_with_many_messages_shows_its_progress_only_on_a_terminal() {
+    let store = TestStore::embedded();
+    for job in 1..=50 {
+        let run = store.run(&format!("job-{job}")).args(["--every", "1h"]);
+        run.arg("false").run().code(1);
+    }
+
+    let mut terminal = Terminal::of(&store, "dblock alert --command 'sleep 0.6'");
+    terminal.expect("sent 2 messages so far");
+    terminal.end().code(0);
+
+    let piped = store.shell("dblock alert --command 'sleep 0.6' --name other");
+    piped.run().code(0).quiet();
 }
