@@ -78,6 +78,7 @@ mod output;
 mod problem;
 mod records;
 mod schedule;
+mod script;
 #[cfg(test)]
 mod simulation;
 pub mod store;

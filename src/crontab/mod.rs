@@ -45,7 +45,6 @@ pub(crate) use read::date_test::has_date_test;
 pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL, SYSTEM_PATH};
 pub(crate) use read::launch::Launch;
 pub(crate) use read::naming::without_checksum;
-pub(crate) use read::redirections::file_for_errors;
 pub(crate) use read::scheduled::{
     ExpectedJob, abandoned_keys, expected_jobs, notes_on_undeclarable_jobs,
 };

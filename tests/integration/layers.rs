@@ -19,6 +19,7 @@ const LAYERS: &[&str] = &[
     "records",
     "schedule",
     "cli",
+    "script",
     "crontab",
     "store",
     "lease",

@@ -6,11 +6,11 @@ use crate::crontab::read::directives::NamedKeys;
 use crate::crontab::read::expansion::{expanded_arguments, sees_variables_of_crontab};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::calls_of_dblock;
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::ShellStep;
 use crate::crontab::read::usage::{
     certain_usage_error, likely_mistakes, likely_usage_error, stray_word_error,
 };
+use crate::script::shell::ShellToken;
+use crate::script::steps::ShellStep;
 
 /// With bash's `<(…)`, the words of a command go on after a bracket, so its calls cannot be read.
 pub(super) fn has_process_substitution(job: &JobLine<'_>) -> bool {

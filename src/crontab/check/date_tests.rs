@@ -4,9 +4,9 @@ use crate::crontab::note::LineNote;
 use crate::crontab::read::date_test::has_date_test;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::scheduled::ScheduledLine;
-use crate::crontab::read::syntax::span_of;
 use crate::crontab::read::table::Table;
 use crate::crontab::write::date_tests::movable_date_tests;
+use crate::script::syntax::span_of;
 
 /// Returns a warning for each entry that tests the date only once it has the lock.
 pub(super) fn check_date_tests_under_lock(table: &Table<'_>) -> Vec<LineNote> {

@@ -9,10 +9,10 @@ use crate::crontab::note::LineNote;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
 use crate::crontab::read::locked::LockedCommand;
-use crate::crontab::read::steps::flocked_files;
 use crate::crontab::read::table::Table;
 use crate::durations;
 use crate::lock::Ttl;
+use crate::script::steps::flocked_files;
 use crate::system::shell::quote;
 
 /// Returns a note for each file that several jobs of a converted crontab lock. It is about the first

@@ -4,15 +4,15 @@
 
 use super::scripts::{self, Script, has_work};
 use crate::crontab::judge::doubts::runs_only_after_test;
-use crate::crontab::judge::roles::{does_work, is_test, requests_host_role};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{NamedKeys, named_key};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::naming::looks_generated;
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::parse_steps;
-use crate::crontab::read::syntax::AndOr;
+use crate::script::roles::{does_work, is_test, requests_host_role};
+use crate::script::shell::ShellToken;
+use crate::script::steps::parse_steps;
+use crate::script::syntax::AndOr;
 
 /// The condition under which the job runs only once without the lock.
 pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =

@@ -1,10 +1,10 @@
 //! The scripts and groups around a job, from the outermost one inwards.
 
-use crate::crontab::judge::roles::does_work;
-use crate::crontab::read::inline_script::InlineScript;
-use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, parse_shell_call, parse_steps};
-use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind};
+use crate::script::inline_script::InlineScript;
+use crate::script::roles::does_work;
+use crate::script::shell::{self, ShellToken};
+use crate::script::steps::{ShellStep, parse_shell_call, parse_steps};
+use crate::script::syntax::{self, AndOr, Command, CommandKind};
 
 /// How many scripts and groups may enclose a command that is looked at.
 const DEPTH_MAX: usize = 3;

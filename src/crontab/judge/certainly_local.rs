@@ -4,7 +4,7 @@
 //! anything else beside such a command is not host-local: that part would run on every host too.
 
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::steps::{ShellStep, is_among, parse_steps};
+use crate::script::steps::{ShellStep, is_among, parse_steps};
 
 /// These are host-local wherever they are installed.
 const HOST_LOCAL_PROGRAMS: &str = "certbot certbot-auto logrotate";

@@ -5,7 +5,6 @@ use std::fmt;
 
 use super::probably_local;
 use super::result_test::tests_only_its_result;
-use super::roles::{FILTERS, may_be_test};
 use super::script::{ScriptFile, read_scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test_operator_position;
@@ -14,9 +13,10 @@ use crate::crontab::read::comments::Marker;
 use crate::crontab::read::dated_job::DatedJob;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among, parse_steps};
 use crate::crontab::read::times::Times;
+use crate::script::roles::{FILTERS, may_be_test};
+use crate::script::shell::ShellToken;
+use crate::script::steps::{ShellStep, is_among, parse_steps};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {

@@ -6,14 +6,10 @@
 //! | `certainly_local.rs` | commands that certainly serve only their host |
 //! | `probably_local.rs` | commands that seem to |
 //! | `script.rs` | the scripts that a job starts |
-//! | `roles.rs` | which of a command's programs is the job |
-//! | `requests.rs` | whether a request with curl or wget is more than a ping |
 //! | `result_test.rs` | tests that only look at the job's result |
 
 pub(super) mod certainly_local;
 pub(super) mod doubts;
 mod probably_local;
-pub(super) mod requests;
 mod result_test;
-pub(super) mod roles;
 mod script;

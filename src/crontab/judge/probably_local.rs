@@ -5,7 +5,7 @@
 use super::certainly_local::{
     does_no_work, is_host_local_step, is_reload, is_within, only_forwards_output,
 };
-use crate::crontab::read::steps::{ShellStep, is_among};
+use crate::script::steps::{ShellStep, is_among};
 
 /// Words that show a job to be the application's, whatever else its name has.
 const BUSINESS_WORDS: &str = "billing charge export import invoice invoices notify send sendmail";

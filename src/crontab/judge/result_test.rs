@@ -1,9 +1,9 @@
 //! Tells a test of a job's result from a test that decides whether the job runs.
 
-use super::roles::{Role, at_most_sends_message, may_be_test, role_of_step};
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, parse_steps};
+use crate::script::roles::{Role, at_most_sends_message, may_be_test, role_of_step};
+use crate::script::shell::ShellToken;
+use crate::script::steps::{ShellStep, parse_steps};
 
 /// Returns whether a job only tests the result of its own program, so that a failed test skips no
 /// work silently. Either only a message depends on the test, as in `JOB; [ $? = 0 ] || mail ops`,

@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use super::probably_local;
 use crate::crontab::host::CronHost;
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::shell;
-use crate::crontab::read::steps::{ShellStep, parse_steps};
+use crate::script::shell;
+use crate::script::steps::{ShellStep, parse_steps};
 
 /// How scripts in the usual languages refer to their own name.
 const OWN_NAME: [&str; 6] = [

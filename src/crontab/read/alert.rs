@@ -2,9 +2,9 @@
 
 use super::arguments::position_of_dblock;
 use super::job_line::JobLine;
-use super::shell::ShellToken;
-use super::steps::is_among;
 use crate::cli::CrontabFormat as Format;
+use crate::script::shell::ShellToken;
+use crate::script::steps::is_among;
 
 /// Why nobody gets what an entry prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

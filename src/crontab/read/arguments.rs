@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use clap::{Arg, Command};
 use clap_lex::RawArgs;
 
-use super::shell::ShellToken;
 use crate::cli;
+use crate::script::shell::ShellToken;
 
 static DBLOCK: LazyLock<Command> = LazyLock::new(|| {
     let mut command = cli::command();
@@ -175,7 +175,7 @@ pub(in crate::crontab) fn position_of_dblock(tokens: &[ShellToken]) -> Option<us
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crontab::read::shell;
+    use crate::script::shell;
 
     #[test]
     fn each_spelling_is_read_as_run_reads_it() {

@@ -3,14 +3,10 @@
 use std::time::Duration;
 
 use super::job_line::JobLine;
-use super::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use super::steps::is_among;
-use super::syntax::span_of;
-
-/// Commands that only a shell has, or that it has in a version of its own.
-const BUILT_IN: &str = "! . : alias builtin case cd command declare echo eval exec exit export for \
-     function if kill let local printf pwd read set source test time trap type ulimit umask unset \
-     until wait while";
+use crate::script::roles::is_built_in;
+use crate::script::shell::{self, ShellToken, TokenKind, quoted, unquoted};
+use crate::script::steps::is_among;
+use crate::script::syntax::span_of;
 
 /// The greatest value of `$RANDOM`.
 const RANDOM_MAX: u64 = 32_767;
@@ -135,10 +131,6 @@ fn as_one_command(command: &str) -> String {
     }
 }
 
-pub(in crate::crontab) fn is_built_in(name: &str) -> bool {
-    is_among(BUILT_IN, name)
-}
-
 /// Returns the command that a conversion has put under the lock as these words.
 pub(in crate::crontab) fn original_command(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
     let Some(script) = unwrap_shell_script(job, &job.command[span_of(tokens)]) else {
@@ -194,8 +186,10 @@ fn expands_date(word: &ShellToken) -> bool {
     word.kind == TokenKind::Expanded && word.text.contains("date ")
 }
 
-/// Returns whether a simple command only prepares for the next one, or decides whether it runs.
-pub(in crate::crontab) fn is_preparation(command: &[ShellToken]) -> bool {
+/// Returns whether the name of a job leaves out a simple command, because it only prepares for the next one.
+///
+/// Generated keys depend on this list, so it is frozen. The living one is in `script/roles.rs`.
+fn is_preparation_for_keys(command: &[ShellToken]) -> bool {
     const NAMES: &str = "cd test [ [[ sleep . source export set umask ulimit mkdir true : if then ! \
          command pgrep mountpoint";
 
@@ -212,5 +206,5 @@ pub(super) fn simple_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[S
 
 /// Returns the simple commands that do more than prepare for others.
 pub(super) fn main_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
-    simple_commands(tokens).filter(|command| !is_preparation(command))
+    simple_commands(tokens).filter(|command| !is_preparation_for_keys(command))
 }

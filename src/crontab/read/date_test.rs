@@ -4,8 +4,8 @@
 //! more often and test the date. `--every` can name those days.
 
 use super::command::simple_commands;
-use super::shell::{self, ShellToken};
-use super::steps::{DEPTH_MAX, ShellStep, is_among, parse_shell_call, parse_steps};
+use crate::script::shell::{self, ShellToken};
+use crate::script::steps::{DEPTH_MAX, ShellStep, is_among, parse_shell_call, parse_steps};
 
 /// The days of the week, in the order of cron's numbers.
 pub(super) const WEEKDAYS: [&str; 7] = [

@@ -1,9 +1,9 @@
 //! A command that consists of one of the usual date tests and a job, in any of its spellings.
 
 use super::date_test::{TestedDays, has_date_test, opposites};
-use super::shell::{self, ShellToken};
-use super::steps::is_among;
-use super::syntax::{self, span_of};
+use crate::script::shell::{self, ShellToken};
+use crate::script::steps::is_among;
+use crate::script::syntax::{self, span_of};
 
 /// A way to make a job depend on a test.
 struct Spelling {

@@ -5,10 +5,10 @@ use std::collections::HashSet;
 use super::arguments::parse_run_options;
 use super::comments::SKIP;
 use super::job_line::JobLine;
-use super::shell;
 use super::table::Table;
 use crate::crontab::note::LineNote;
 use crate::problem::problem;
+use crate::script::shell;
 
 /// Returns the key that the comment above a job names.
 pub(in crate::crontab) fn named_key(job: &JobLine<'_>) -> Option<String> {

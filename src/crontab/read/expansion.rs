@@ -2,9 +2,9 @@
 
 use super::job_line::{BLANKS, JobLine};
 use super::launch::may_change_settings;
-use super::shell::{self, ShellToken, quoted};
-use super::steps::{ShellStep, is_among};
 use crate::cli::CrontabFormat as Format;
+use crate::script::shell::{self, ShellToken, quoted};
+use crate::script::steps::{ShellStep, is_among};
 
 /// These split a value into words, which zsh does not.
 const SHELLS: &str = "ash bash dash ksh sh";

@@ -1,11 +1,11 @@
 //! The line of one job: its time fields, its user, and the command that cron gives to the shell.
 
 use super::comments::{Marker, SKIP, SkipOwner};
-use super::shell::{self, ShellToken};
 use super::variables::Variables;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
 use crate::problem::{Problem, problem};
+use crate::script::shell::{self, ShellToken};
 
 /// The `SHELL` and `PATH` that cron gives to a job unless the crontab sets them.
 pub(crate) const DEFAULT_SHELL: &str = "/bin/sh";

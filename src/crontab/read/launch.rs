@@ -6,12 +6,12 @@ use super::command::simple_commands;
 use super::date_test::TestedDays;
 use super::job_line::JobLine;
 use super::locked::LockedCommand;
-use super::shell::ShellToken;
-use super::steps::is_among;
 use super::table::Table;
 use super::variables::Variables;
 use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;
+use crate::script::shell::ShellToken;
+use crate::script::steps::is_among;
 
 /// The beginnings of the variables from which dblock takes settings.
 const SETTINGS: [&str; 7] = [

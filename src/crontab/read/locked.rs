@@ -1,15 +1,16 @@
 //! A line that starts `dblock run`.
 
 use super::arguments::{RunOption, are_for_dblock, parse_run_options, position_of_dblock};
-use super::command::{is_preparation, random_delay, simple_commands};
+use super::command::{random_delay, simple_commands};
 use super::date_test::TestedDays;
 use super::directives::NamedKeys;
 use super::job_line::JobLine;
 use super::naming::looks_generated;
-use super::shell::ShellToken;
-use super::steps::{ShellStep, parse_steps};
 use super::times::Times;
 use crate::crontab::note::LineNote;
+use crate::script::roles::is_preparation;
+use crate::script::shell::ShellToken;
+use crate::script::steps::{ShellStep, parse_steps};
 
 /// Returns whether a command starts dblock, if only within a script.
 pub(in crate::crontab) fn mentions_dblock(job: &JobLine<'_>) -> bool {

@@ -4,9 +4,6 @@
 //! |---|---|
 //! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
 //! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
-//! | `shell.rs`, `syntax.rs`, `steps.rs` | the words and operators of a command; its structure; the programs that it starts |
-//! | `inline_script.rs` | the script in the arguments of `sh -c`, if it can be read for certain |
-//! | `redirections.rs` | where a command sends its output |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
 //! | `date_test.rs`, `dated_job.rs` | a test of the date; a command that begins with one |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
@@ -24,17 +21,12 @@ pub(super) mod date_test;
 pub(super) mod dated_job;
 pub(super) mod directives;
 pub(super) mod expansion;
-pub(super) mod inline_script;
 pub(super) mod job_line;
 pub(super) mod launch;
 pub(super) mod locked;
 pub(super) mod naming;
 pub(super) mod passwords;
-pub(super) mod redirections;
 pub(super) mod scheduled;
-pub(super) mod shell;
-pub(super) mod steps;
-pub(super) mod syntax;
 pub(super) mod table;
 pub(super) mod times;
 pub(super) mod usage;

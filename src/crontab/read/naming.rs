@@ -5,8 +5,8 @@
 
 use super::command::main_commands;
 use super::passwords::password_writer_and_reader;
-use super::shell::{ShellToken, TokenKind};
-use super::steps::is_among;
+use crate::script::shell::{ShellToken, TokenKind};
+use crate::script::steps::is_among;
 
 /// Programs that start another one, which says more about the job.
 const LAUNCHERS: &str = "bash bundle chronic cronic dash env exec flock ionice java nice node nohup \

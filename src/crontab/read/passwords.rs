@@ -1,8 +1,8 @@
 //! Finds a word that a job pipes into another program as a password.
 
 use super::command::main_commands;
-use super::shell::{self, ShellToken};
-use super::steps::{ShellStep, is_among, parse_steps};
+use crate::script::shell::{self, ShellToken};
+use crate::script::steps::{ShellStep, is_among, parse_steps};
 
 /// The words in the name of an option that is about a password.
 const SECRETS: &str = "pass passin passout passphrase passwd password secret token";

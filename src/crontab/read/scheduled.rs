@@ -9,9 +9,6 @@ use super::directives::{NamedKeys, named_key, named_keys};
 use super::job_line::JobLine;
 use super::launch::Launch;
 use super::locked::LockedCommand;
-use super::redirections::file_for_errors;
-use super::shell::{ShellToken, TokenKind};
-use super::syntax::span_of;
 use super::table::Table;
 use super::times::{self, Times};
 use crate::cli;
@@ -19,6 +16,9 @@ use crate::crontab::note::LineNote;
 use crate::durations;
 use crate::lock::Key;
 use crate::schedule::{Calendar, Every};
+use crate::script::redirections::file_for_errors;
+use crate::script::shell::{ShellToken, TokenKind};
+use crate::script::syntax::span_of;
 
 pub(in crate::crontab) fn times_of(job: &JobLine<'_>) -> Result<Option<Times>, LineNote> {
     Times::from_job(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))

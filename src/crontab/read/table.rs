@@ -4,11 +4,11 @@ use std::rc::Rc;
 
 use super::comments::{self, Markers, SKIP, SkipOwner};
 use super::job_line::{BLANKS, JobLine};
-use super::shell::TokenKind;
 use super::variables::{Assignments, Variables};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
 use crate::problem::{Problem, problem};
+use crate::script::shell::TokenKind;
 
 /// The longest line, in bytes. Cron passes a command to the shell as one argument, and this is
 /// Linux's limit for that: see execve(2).

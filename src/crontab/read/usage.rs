@@ -3,8 +3,8 @@
 use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ErrorKind};
 
-use super::shell::{ShellToken, may_have_substitution};
 use crate::cli::{self, RunOptions, UnexpandedLine};
+use crate::script::shell::{ShellToken, may_have_substitution};
 
 /// This message does not quote the word, which may be a secret that was meant for a hook.
 const MISSING_PROGRAM: &str = "a stray word before the -- would be run as the job, but there is \

@@ -17,11 +17,12 @@ use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment
 use crate::crontab::read::job_line::{COMMAND_MAX, JobLine};
 use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
 use crate::crontab::read::scheduled::{ScheduledLine, scheduled_lines_by_job, times_of};
-use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
 use crate::crontab::read::usage::certain_usage_error;
 use crate::problem::{Problem, problem};
+use crate::script::roles::is_built_in;
+use crate::script::shell::{self, ShellToken, quoted};
 use crate::system::shell::{quote, quote_for_any_shell};
 
 /// A changed crontab.
@@ -350,7 +351,7 @@ fn note_on_first_word(
     let may_be_user = job.user.is_none()
         && first.is_word()
         && !name.contains(['/', '=', '$'])
-        && !command::is_built_in(name)
+        && !is_built_in(name)
         && second.text.starts_with(['/', '$']);
     if !may_be_user || host.finds_program(name, path_of_job(job, host)) {
         return None;

@@ -11,10 +11,10 @@ use crate::crontab::read::directives::{named_key, named_keys};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::naming;
-use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::syntax::span_of;
 use crate::crontab::read::table::Table;
 use crate::problem::problem;
+use crate::script::shell::{self, ShellToken};
+use crate::script::syntax::span_of;
 
 /// How many keys are tried for one job: many times the number of checksums.
 const TRIES: usize = 1 << 20;

@@ -12,8 +12,8 @@ use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
 use crate::crontab::read::naming;
 use crate::crontab::read::passwords::without_piped_password;
-use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::times::{self, Times};
+use crate::script::shell::{self, ShellToken, quoted};
 use crate::system::shell::quote;
 
 #[derive(Clone, Copy)]

@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use crate::crontab::file_for_errors;
 use crate::health::suggestions::{Remedy, remedy_for_key, remedy_for_row};
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Ending, Entry, Holder, Key, Kind, SHARED_SLOT_COUNT, State};
@@ -14,6 +13,7 @@ use crate::output::sentences::{
 use crate::output::text::{format_duration, format_time_with_zone, sanitize};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
+use crate::script::redirections::file_for_errors;
 use crate::system::moment::HostTime;
 use crate::views::endings::{outcome_label, reason_without_key, stop_remark};
 use crate::views::job_output::{LAST_LINES, last_lines};

@@ -4,10 +4,10 @@ use nix::libc::SIGPIPE;
 
 use super::rules::{is_condition, is_loop};
 use crate::crontab::check::scripts::{Script, starts_one_of};
-use crate::crontab::judge::roles::{Role, at_most_sends_message, does_work, is_test, role_of_step};
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, parse_steps};
-use crate::crontab::read::syntax::{AndOr, Pipeline};
+use crate::script::roles::{Role, at_most_sends_message, does_work, is_test, role_of_step};
+use crate::script::shell::ShellToken;
+use crate::script::steps::{ShellStep, parse_steps};
+use crate::script::syntax::{AndOr, Pipeline};
 
 /// These may stop reading early, and not every writer then dies of SIGPIPE.
 const EARLY_READERS: &str = "egrep fgrep grep head zgrep";

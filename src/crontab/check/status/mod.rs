@@ -20,8 +20,8 @@ use crate::crontab::judge::doubts::{has_dispatcher, is_minutely};
 use crate::crontab::note::Advice;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
-use crate::crontab::read::steps::parse_steps;
 use crate::crontab::read::table::Table;
+use crate::script::steps::parse_steps;
 
 /// Returns at most one remark for each entry. Only the first remark about a rule has the
 /// explanation.

@@ -9,11 +9,11 @@ use super::exemptions::{self, mentions_any, reads_status};
 use super::rules::{Rule, hidden_parts};
 use crate::crontab::check::scripts::{Script, has_work, starts_one_of};
 use crate::crontab::judge::doubts::has_dispatcher;
-use crate::crontab::judge::roles::does_work;
-use crate::crontab::read::inline_script::InlineScript;
-use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, parse_steps};
-use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind, is_reserved, span_of};
+use crate::script::inline_script::InlineScript;
+use crate::script::roles::does_work;
+use crate::script::shell::{ShellToken, TokenKind};
+use crate::script::steps::{ShellStep, parse_steps};
+use crate::script::syntax::{self, AndOr, Command, CommandKind, is_reserved, span_of};
 
 /// A simple command that begins with one of these is part of syntax that has been misread.
 const MISPLACED_WORDS: &str = "! coproc do done elif else esac fi function select then";

@@ -3,11 +3,11 @@
 //! The list is closed. These cover what real crontabs have, and any other form gets no remark.
 
 use crate::crontab::check::scripts::{Script, commands, has_work, starts_one_of};
-use crate::crontab::judge::requests::values_of_option;
-use crate::crontab::judge::roles::{Role, does_work, is_test, requests_host_role, role_of_step};
-use crate::crontab::read::shell::{ShellToken, redirects_as_in_bash};
-use crate::crontab::read::steps::{ShellStep, is_among, parse_shell_call, parse_steps};
-use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
+use crate::script::requests::values_of_option;
+use crate::script::roles::{Role, does_work, is_test, requests_host_role, role_of_step};
+use crate::script::shell::{ShellToken, redirects_as_in_bash};
+use crate::script::steps::{ShellStep, is_among, parse_shell_call, parse_steps};
+use crate::script::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// An entry that breaks several rules gets the remark on the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -12,7 +12,7 @@ const OPERATORS: [&str; 20] = [
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::crontab) struct ShellToken {
+pub(crate) struct ShellToken {
     pub span: Range<usize>,
     /// A word without its quotes, or an operator without the number of its descriptor.
     pub text: String,
@@ -22,7 +22,7 @@ pub(in crate::crontab) struct ShellToken {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::crontab) enum TokenKind {
+pub(crate) enum TokenKind {
     /// A word that the shell passes on as it is.
     Literal,
     /// A word with a variable, a substitution, a pattern or a backslash.
@@ -32,45 +32,45 @@ pub(in crate::crontab) enum TokenKind {
 }
 
 impl ShellToken {
-    pub(in crate::crontab) fn is_word(&self) -> bool {
+    pub(crate) fn is_word(&self) -> bool {
         matches!(self.kind, TokenKind::Literal | TokenKind::Expanded)
     }
 
-    pub(in crate::crontab) fn is_control(&self) -> bool {
+    pub(crate) fn is_control(&self) -> bool {
         self.kind == TokenKind::Control
     }
 
     /// Returns whether it is one of these control operators.
-    pub(in crate::crontab) fn is_operator_in(&self, operators: &[&str]) -> bool {
+    pub(crate) fn is_operator_in(&self, operators: &[&str]) -> bool {
         self.is_control() && operators.contains(&&*self.text)
     }
 
     /// Returns whether it sends standard output to the file that follows it.
-    pub(in crate::crontab) fn redirects_output(&self) -> bool {
+    pub(crate) fn redirects_output(&self) -> bool {
         self.kind == TokenKind::Redirection
             && [">", ">>", "&>", "&>>"].contains(&&*self.text)
             && matches!(self.descriptor, None | Some(1))
     }
 
     /// Returns the text after the last slash.
-    pub(in crate::crontab) fn file_name(&self) -> &str {
+    pub(crate) fn file_name(&self) -> &str {
         self.text.rsplit('/').next().unwrap_or_default()
     }
 
     /// Returns whether it may have a variable, a command or a list in braces, which the shell replaces.
-    pub(in crate::crontab) fn has_substitution(&self) -> bool {
+    pub(crate) fn has_substitution(&self) -> bool {
         self.kind == TokenKind::Expanded && may_have_substitution(&self.text)
     }
 
     /// Returns whether the shell may leave no word in its place, as with `$MORE` but not `$HOME/job`.
-    pub(in crate::crontab) fn may_expand_to_nothing(&self) -> bool {
+    pub(crate) fn may_expand_to_nothing(&self) -> bool {
         let after_brackets = self.text.rsplit([')', '}', '`']).next().unwrap_or_default();
         self.has_substitution()
             && self.text.starts_with(['$', '`'])
             && !after_brackets.contains('/')
     }
 
-    pub(in crate::crontab) fn is_assignment(&self) -> bool {
+    pub(crate) fn is_assignment(&self) -> bool {
         let Some((name, _)) = self.text.split_once('=') else {
             return false;
         };
@@ -79,17 +79,17 @@ impl ShellToken {
 }
 
 /// Returns whether a token is `&>` or `&>>`, which dash reads as `&` and a redirection.
-pub(in crate::crontab) fn redirects_as_in_bash(token: &ShellToken) -> bool {
+pub(crate) fn redirects_as_in_bash(token: &ShellToken) -> bool {
     token.kind == TokenKind::Redirection && token.text.starts_with('&')
 }
 
 /// Returns whether a word, whose quotes are gone, has a character with which a substitution begins.
-pub(super) fn may_have_substitution(word: &str) -> bool {
+pub(crate) fn may_have_substitution(word: &str) -> bool {
     word.contains(['$', '`', '{'])
 }
 
 /// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.
-pub(in crate::crontab) fn tokenize(command: &str) -> Option<Vec<ShellToken>> {
+pub(crate) fn tokenize(command: &str) -> Option<Vec<ShellToken>> {
     let mut tokens = Vec::new();
     let mut at = 0;
     loop {
@@ -181,7 +181,7 @@ fn read_word(text: &str) -> Option<(usize, String, TokenKind)> {
 }
 
 /// Returns the text of a word with an `x` in place of each `$(…)`, `${…}`, other `$`, or pair of backquotes.
-pub(in crate::crontab) fn with_placeholders(word: &str) -> String {
+pub(crate) fn with_placeholders(word: &str) -> String {
     let mut result = String::new();
     let mut letters = word.char_indices().peekable();
     while let Some((_, c)) = letters.next() {
@@ -196,12 +196,12 @@ pub(in crate::crontab) fn with_placeholders(word: &str) -> String {
 }
 
 /// Quotes a text as one word. It adds no backslash, because crons differ in what they make of one.
-pub(in crate::crontab) fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\"'\"'"))
 }
 
 /// Returns the text that [`quoted`] turns into `word`, if there is one.
-pub(in crate::crontab) fn unquoted(word: &str) -> Option<String> {
+pub(crate) fn unquoted(word: &str) -> Option<String> {
     let text = word
         .strip_prefix('\'')?
         .strip_suffix('\'')?

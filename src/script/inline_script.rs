@@ -17,7 +17,7 @@ const KNOWN_OPTION_NAMES: &str = "allexport errexit noclobber noglob nounset pip
 const BYTES_MAX: usize = 16 << 10;
 const OPERATORS_MAX: usize = 128;
 
-pub(in crate::crontab) struct InlineScript<'a> {
+pub(crate) struct InlineScript<'a> {
     /// The word that names the shell.
     pub shell: &'a str,
     /// The script's position among the words.
@@ -29,7 +29,7 @@ pub(in crate::crontab) struct InlineScript<'a> {
 
 impl<'a> InlineScript<'a> {
     /// Finds the script in `SHELL [OPTIONS] -c SCRIPT [ARGUMENTS]`.
-    pub(in crate::crontab) fn find(words: &[&'a str]) -> Option<Self> {
+    pub(crate) fn find(words: &[&'a str]) -> Option<Self> {
         let is_applet = file_name(words.first()?) == "busybox";
         let mut position = usize::from(is_applet);
         let length: usize = words.iter().map(|word| word.len() + 1).sum();
@@ -69,10 +69,7 @@ impl<'a> InlineScript<'a> {
     }
 
     /// Returns the script's tokens, unless the shell may split it in another way.
-    pub(in crate::crontab) fn tokens(
-        &self,
-        is_dash: &dyn Fn(&str) -> bool,
-    ) -> Option<Vec<ShellToken>> {
+    pub(crate) fn tokens(&self, is_dash: &dyn Fn(&str) -> bool) -> Option<Vec<ShellToken>> {
         let text = self.text.trim_end_matches('\n');
         // Within bash's `$'…'`, a backslash escapes a quote.
         let has_escaped_quote = text.contains("$'") && text.contains("\\'");

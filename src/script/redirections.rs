@@ -1,6 +1,6 @@
 //! Where a command sends its output.
 
-use super::command::is_preparation;
+use super::roles::is_preparation;
 use super::shell::{self, ShellToken, TokenKind};
 use super::steps::parse_shell_call;
 use super::syntax;

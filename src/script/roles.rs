@@ -1,12 +1,16 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
 
 use super::requests::transfers_file;
-use crate::crontab::read::command::{is_built_in, is_preparation};
-use crate::crontab::read::steps::{ShellStep, is_among};
+use super::shell::ShellToken;
+use super::steps::{ShellStep, is_among};
 
 /// Programs whose status 1 is an answer, and no failure.
-pub(in crate::crontab) const FILTERS: [&str; 6] =
-    ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
+pub(crate) const FILTERS: [&str; 6] = ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
+
+/// Commands that only a shell has, or that it has in a version of its own.
+const BUILT_IN: &str = "! . : alias builtin case cd command declare echo eval exec exit export for \
+     function if kill let local printf pwd read set source test time trap type ulimit umask unset \
+     until wait while";
 
 /// The programs that only pass a message on.
 const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
@@ -15,7 +19,7 @@ const ROLES_OF_HOST: &str = "leader master primary";
 
 /// How likely a command is to be the job itself, from the least likely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::crontab) enum Role {
+pub(crate) enum Role {
     /// Such as `cd`, `echo`, `date` or a test. Its status says nothing about the job.
     Incidental,
     /// A request with curl or wget that neither sends nor saves a file.
@@ -27,7 +31,7 @@ pub(in crate::crontab) enum Role {
     Job,
 }
 
-pub(in crate::crontab) fn role_of_step(step: &ShellStep) -> Role {
+pub(crate) fn role_of_step(step: &ShellStep) -> Role {
     let is_own = !step.is_system_program() || step.script().starts_with("/usr/local/");
     // `/opt/export` only shares the name of a preparation.
     let is_of_shell = is_built_in(&step.words[0].text) || (is_preparation(&step.words) && !is_own);
@@ -48,14 +52,14 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep) -> Role {
     }
 }
 
-pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
+pub(crate) fn is_test(step: &ShellStep) -> bool {
     const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
     step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step, "is")
 }
 
 /// Unlike [`is_test`], this counts any program that is named after the role of a host. That is enough to leave an
 /// entry unchanged, but not to pass over its status: `backup-master` is a job.
-pub(super) fn may_be_test(step: &ShellStep) -> bool {
+pub(crate) fn may_be_test(step: &ShellStep) -> bool {
     is_test(step) || is_named_after_host_role(step)
 }
 
@@ -65,7 +69,7 @@ fn is_named_after_host_role(step: &ShellStep) -> bool {
 
 /// Returns whether a step is a request such as `curl URL/primary`. The role has to be the whole end of the path,
 /// because `…/sync-master-data` is a job.
-pub(in crate::crontab) fn requests_host_role(step: &ShellStep) -> bool {
+pub(crate) fn requests_host_role(step: &ShellStep) -> bool {
     role_of_step(&step.as_non_condition()) == Role::Ping
         && step.operands().any(url_ends_in_host_role)
 }
@@ -89,11 +93,24 @@ fn has_word_in_name(step: &ShellStep, words: &str) -> bool {
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.
-pub(in crate::crontab) fn at_most_sends_message(step: &ShellStep) -> bool {
+pub(crate) fn at_most_sends_message(step: &ShellStep) -> bool {
     role_of_step(step) <= Role::Ping || step.is_one_of(MESSENGERS)
 }
 
 /// Returns whether a step could be the job. Unlike `cd`, `echo` or `logger`, a request could.
-pub(in crate::crontab) fn does_work(step: &ShellStep) -> bool {
+pub(crate) fn does_work(step: &ShellStep) -> bool {
     role_of_step(step) > Role::Incidental && !step.is_one_of(MESSENGERS) && !step.is_one_of("yes")
+}
+
+pub(crate) fn is_built_in(name: &str) -> bool {
+    is_among(BUILT_IN, name)
+}
+
+/// Returns whether a simple command only prepares for the next one, or decides whether it runs.
+pub(crate) fn is_preparation(command: &[ShellToken]) -> bool {
+    const NAMES: &str = "cd test [ [[ sleep . source export set umask ulimit mkdir true : if then ! \
+         command pgrep mountpoint";
+
+    let program = command.iter().find(|word| !word.is_assignment());
+    program.is_none_or(|program| is_among(NAMES, program.file_name()))
 }

@@ -3,7 +3,7 @@
 use super::shell::{self, ShellToken, TokenKind};
 
 /// How deeply scripts within scripts are followed.
-pub(in crate::crontab) const DEPTH_MAX: usize = 4;
+pub(crate) const DEPTH_MAX: usize = 4;
 
 /// A program that starts the command which follows its own arguments.
 struct Launcher {
@@ -121,7 +121,7 @@ const CONDITIONAL: &str = "case elif if until while";
 const RESERVED: &str = "! { } do done else esac fi then";
 
 /// Returns the words at the beginning of a command that belong to the shell's grammar, and the rest.
-pub(in crate::crontab) fn split_reserved(words: &[ShellToken]) -> (&[ShellToken], &[ShellToken]) {
+pub(crate) fn split_reserved(words: &[ShellToken]) -> (&[ShellToken], &[ShellToken]) {
     let reserved_count = words
         .iter()
         .take_while(|word| is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text))
@@ -130,13 +130,13 @@ pub(in crate::crontab) fn split_reserved(words: &[ShellToken]) -> (&[ShellToken]
 }
 
 /// Returns whether a list of words, with spaces between them, has this one.
-pub(in crate::crontab) fn is_among(list: &str, word: &str) -> bool {
+pub(crate) fn is_among(list: &str, word: &str) -> bool {
     list.split_whitespace().any(|known| known == word)
 }
 
 /// One program with its arguments.
 #[derive(Clone, Debug)]
-pub(in crate::crontab) struct ShellStep {
+pub(crate) struct ShellStep {
     /// The program and its arguments, without launchers, variables and redirections. Not empty.
     pub words: Vec<ShellToken>,
     /// Whether it follows `if`, `while` or the like.
@@ -147,40 +147,40 @@ pub(in crate::crontab) struct ShellStep {
 
 impl ShellStep {
     /// Returns the name of the program, without its directory.
-    pub(in crate::crontab) fn program(&self) -> &str {
+    pub(crate) fn program(&self) -> &str {
         self.words[0].file_name()
     }
 
     /// Returns a copy with `is_condition` cleared. `role_of_step` treats every condition as a test,
     /// so use this to get the role of the program itself, such as `curl` in `if curl URL`.
-    pub(in crate::crontab) fn as_non_condition(&self) -> Self {
+    pub(crate) fn as_non_condition(&self) -> Self {
         Self {
             is_condition: false,
             ..self.clone()
         }
     }
 
-    pub(in crate::crontab) fn is_one_of(&self, programs: &str) -> bool {
+    pub(crate) fn is_one_of(&self, programs: &str) -> bool {
         is_among(programs, self.program())
     }
 
     /// Returns whether the program is found in `PATH`, or lies where a system installs programs.
-    pub(in crate::crontab) fn is_system_program(&self) -> bool {
+    pub(crate) fn is_system_program(&self) -> bool {
         let path = &self.words[0].text;
         !path.contains('/') || SYSTEM_PATHS.iter().any(|start| path.starts_with(start))
     }
 
-    pub(in crate::crontab) fn arguments(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn arguments(&self) -> impl Iterator<Item = &str> {
         self.words[1..].iter().map(|word| &*word.text)
     }
 
     /// Returns the arguments that are no options.
-    pub(in crate::crontab) fn operands(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn operands(&self) -> impl Iterator<Item = &str> {
         self.arguments().filter(|word| !word.starts_with('-'))
     }
 
     /// Returns the path of the script that an interpreter is given, or else that of the program.
-    pub(in crate::crontab) fn script(&self) -> &str {
+    pub(crate) fn script(&self) -> &str {
         let is_version = |c: char| c.is_ascii_digit() || c == '.';
         let name = self.program().trim_end_matches(is_version);
         match self.operands().next() {
@@ -190,20 +190,20 @@ impl ShellStep {
     }
 
     /// Returns whether its status decides which command runs next.
-    pub(in crate::crontab) fn decides_next_command(&self) -> bool {
+    pub(crate) fn decides_next_command(&self) -> bool {
         self.is_condition || ["&&", "||"].contains(&&*self.operator_after)
     }
 }
 
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
-pub(in crate::crontab) fn parse_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
+pub(crate) fn parse_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
     collect_steps(tokens, 0, &mut steps);
     steps
 }
 
 /// A command of the form `SHELL OPTIONS -c SCRIPT`.
-pub(in crate::crontab) struct ShellCall {
+pub(crate) struct ShellCall {
     pub program: ShellToken,
     /// The words between the program and the script.
     options: Vec<ShellToken>,
@@ -212,28 +212,28 @@ pub(in crate::crontab) struct ShellCall {
 
 impl ShellCall {
     /// Returns whether the program is a shell, and not one such as su that starts a shell.
-    pub(in crate::crontab) fn is_shell(&self) -> bool {
+    pub(crate) fn is_shell(&self) -> bool {
         !is_among(WITH_OPERAND, self.program.file_name())
     }
 
     /// Returns whether the shell gets an option such as `-e`, perhaps among other letters.
-    pub(in crate::crontab) fn has_flag(&self, c: char) -> bool {
+    pub(crate) fn has_flag(&self, c: char) -> bool {
         let has_letter = |word: &ShellToken| is_short_option(word) && word.text.contains(c);
         self.is_shell() && self.options.iter().any(has_letter)
     }
 
     /// Returns whether the shell gets `-o NAME`.
-    pub(in crate::crontab) fn has_option(&self, name: &str) -> bool {
+    pub(crate) fn has_option(&self, name: &str) -> bool {
         self.options.iter().any(|word| word.text == name)
     }
 
-    pub(in crate::crontab) fn has_errexit(&self) -> bool {
+    pub(crate) fn has_errexit(&self) -> bool {
         self.has_flag('e') || self.has_option("errexit")
     }
 }
 
 /// Returns the parts of a simple command that gives a script to a shell, perhaps behind launchers.
-pub(in crate::crontab) fn parse_shell_call(command: &[ShellToken]) -> Option<ShellCall> {
+pub(crate) fn parse_shell_call(command: &[ShellToken]) -> Option<ShellCall> {
     let words = without_redirections(command);
     let words = without_launchers(&words);
     let [program, options @ .., script] = words else {
@@ -268,7 +268,7 @@ fn is_short_option(word: &ShellToken) -> bool {
 }
 
 /// Returns the files that a command locks with flock(1), also within a script.
-pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
+pub(crate) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
     let mut files = Vec::new();
     collect_flocked_files(tokens, 0, &mut files);
     files

@@ -1,10 +1,10 @@
 //! What the arguments of curl or wget show about a request: its URL, and whether it transfers a file.
 
-use crate::crontab::read::shell::with_placeholders;
-use crate::crontab::read::steps::{ShellStep, is_among};
+use super::shell::with_placeholders;
+use super::steps::{ShellStep, is_among};
 
 /// The letters of the short options that take a value.
-pub(in crate::crontab) const CURL_LETTERS_WITH_VALUE: &str = "AbcCdDeEFHKmoPQrtTuUwxXyYz";
+pub(crate) const CURL_LETTERS_WITH_VALUE: &str = "AbcCdDeEFHKmoPQrtTuUwxXyYz";
 const WGET_LETTERS_WITH_VALUE: &str = "aABDeiIlnoOPQRtTUwX";
 
 /// The options of both programs whose values are sent as the body.
@@ -12,7 +12,7 @@ const DATA_OPTIONS: &str = "-d --data --data-ascii --data-binary --data-raw --da
     --post-data --body-data";
 
 /// Returns whether a request uploads a file, or saves one.
-pub(super) fn transfers_file(request: &ShellStep) -> bool {
+pub(crate) fn transfers_file(request: &ShellStep) -> bool {
     let program = request.program();
     let (takes_file, implies_file) = match program {
         "curl" => (
@@ -53,25 +53,25 @@ fn has_file_substitution(word: &str) -> bool {
     word.contains("$(cat ") || word.contains("`cat ") || word.contains("$(<")
 }
 
-pub(super) fn is_file(path: &str) -> bool {
+pub(crate) fn is_file(path: &str) -> bool {
     !path.starts_with("/dev/") && !["", "-"].contains(&path)
 }
 
 /// Returns the arguments in which a substitution may supply something to send. In the URL, it usually only supplies
 /// an address or an id, as in a ping.
-pub(in crate::crontab) fn arguments_except_url(request: &ShellStep) -> impl Iterator<Item = &str> {
+pub(crate) fn arguments_except_url(request: &ShellStep) -> impl Iterator<Item = &str> {
     request
         .arguments()
         .filter(|word| !is_url(&as_url(word)))
         .chain(values_of_option(request, DATA_OPTIONS))
 }
 
-pub(in crate::crontab) fn is_url(word: &str) -> bool {
+pub(crate) fn is_url(word: &str) -> bool {
     word.starts_with("http://") || word.starts_with("https://")
 }
 
 /// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.
-pub(in crate::crontab) fn names_file(word: &str) -> bool {
+pub(crate) fn names_file(word: &str) -> bool {
     last_path_segment(&as_url(word)).is_some_and(|name| name.contains('.'))
 }
 
@@ -91,7 +91,7 @@ fn as_url(word: &str) -> String {
 }
 
 /// Returns what follows each of these options among the arguments of a step.
-pub(in crate::crontab) fn values_of_option<'a>(
+pub(crate) fn values_of_option<'a>(
     step: &'a ShellStep,
     options: &'a str,
 ) -> impl Iterator<Item = &'a str> {
@@ -102,7 +102,7 @@ pub(in crate::crontab) fn values_of_option<'a>(
 }
 
 /// Returns what follows one of a program's `options`, if the word has one: the rest of the word, or the next word.
-pub(in crate::crontab) fn value_of_option<'a>(
+pub(crate) fn value_of_option<'a>(
     program: &str,
     options: &str,
     word: &'a str,

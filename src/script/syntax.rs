@@ -17,7 +17,7 @@ const BEFORE_COMMAND: &str = "! { do elif else if then until while";
 
 /// Pipelines that are joined by `&&` and `||`. A list has one or more of these.
 #[derive(Debug)]
-pub(in crate::crontab) struct AndOr<'t> {
+pub(crate) struct AndOr<'t> {
     pub tokens: &'t [ShellToken],
     /// Not empty.
     pub pipelines: Vec<Pipeline<'t>>,
@@ -25,7 +25,7 @@ pub(in crate::crontab) struct AndOr<'t> {
 }
 
 #[derive(Debug)]
-pub(in crate::crontab) struct Pipeline<'t> {
+pub(crate) struct Pipeline<'t> {
     pub tokens: &'t [ShellToken],
     /// Whether it follows `||`.
     pub runs_on_failure: bool,
@@ -34,14 +34,14 @@ pub(in crate::crontab) struct Pipeline<'t> {
 }
 
 #[derive(Debug)]
-pub(in crate::crontab) struct Command<'t> {
+pub(crate) struct Command<'t> {
     /// With its redirections.
     pub tokens: &'t [ShellToken],
     pub kind: CommandKind<'t>,
 }
 
 #[derive(Debug)]
-pub(in crate::crontab) enum CommandKind<'t> {
+pub(crate) enum CommandKind<'t> {
     Simple,
     /// `{ LIST; }` or `( LIST )`
     Group(Vec<AndOr<'t>>),
@@ -51,18 +51,18 @@ pub(in crate::crontab) enum CommandKind<'t> {
 
 impl Pipeline<'_> {
     /// Returns whether it begins with `!`.
-    pub(in crate::crontab) fn is_negated(&self) -> bool {
+    pub(crate) fn is_negated(&self) -> bool {
         is_reserved(&self.tokens[0], "!")
     }
 }
 
 /// Returns where some tokens stand in their text. There must be at least one.
-pub(in crate::crontab) fn span_of(tokens: &[ShellToken]) -> Range<usize> {
+pub(crate) fn span_of(tokens: &[ShellToken]) -> Range<usize> {
     tokens[0].span.start..tokens[tokens.len() - 1].span.end
 }
 
 /// Returns the list that the tokens form, or `None` if they have any other syntax, such as a function.
-pub(in crate::crontab) fn parse(tokens: &[ShellToken]) -> Option<Vec<AndOr<'_>>> {
+pub(crate) fn parse(tokens: &[ShellToken]) -> Option<Vec<AndOr<'_>>> {
     let mut parser = Parser { tokens, at: 0 };
     let list = parser.parse_list(0)?;
     parser.peek().is_none().then_some(list)
@@ -200,6 +200,6 @@ fn ends_group(token: &ShellToken) -> bool {
 }
 
 /// Returns whether a token is one of these words, without any quotes.
-pub(in crate::crontab) fn is_reserved(token: &ShellToken, words: &str) -> bool {
+pub(crate) fn is_reserved(token: &ShellToken, words: &str) -> bool {
     token.is_word() && token.span.len() == token.text.len() && is_among(words, &token.text)
 }
