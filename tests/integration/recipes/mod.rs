@@ -36,6 +36,7 @@ static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second()
 
 const PAGE: &str = include_str!("../../../docs/recipes.md");
 const SETUP: &str = include_str!("../../../docs/setup.md");
+const CONVERTING: &str = include_str!("../../../docs/converting.md");
 
 /// Returns the blocks of code in a text, each with its language.
 fn blocks(text: &str) -> Vec<(&str, &str)> {
@@ -188,7 +189,7 @@ fn setup_commands_work_as_written() {
         ("/opt/", String::new()),
     ];
     let (mut commands, mut jobs) = (Vec::new(), Vec::new());
-    for (language, code) in blocks(SETUP) {
+    for (language, code) in [SETUP, CONVERTING].into_iter().flat_map(blocks) {
         let names = names.iter();
         let code = names.fold(code.to_owned(), |code, (from, to)| code.replace(from, to));
         match language {
@@ -307,7 +308,7 @@ fn the_dialogue_asks_what_the_setup_page_shows_and_writes_the_standard_entry() {
     terminal.line(&format!(
         "cd '{programs}'; unset DBLOCK_URL DBLOCK_PASSWORD; HOME='{home}' PATH=$PWD:$PATH dblock crontab --install"
     ));
-    let dialogue = recipe_in(SETUP, "Convert the crontab")[0];
+    let dialogue = recipe_in(CONVERTING, "Run the conversion")[0];
     for question in dialogue.lines().filter(|line| line.ends_with(']')) {
         // The host has another name.
         terminal.expect(question.trim().split("web-1").next().expect("a question"));
