@@ -8,10 +8,14 @@
 //! | `roles.rs` | which of a command's programs is the job |
 //! | `requests.rs` | whether a request with curl or wget is more than a ping |
 
+pub(crate) mod dispatchers;
 pub(crate) mod inline_script;
+pub(crate) mod nesting;
 pub(crate) mod redirections;
 pub(crate) mod requests;
 pub(crate) mod roles;
 pub(crate) mod shell;
+pub(crate) mod skips;
 pub(crate) mod steps;
 pub(crate) mod syntax;
+pub(crate) mod verdict;

@@ -56,6 +56,23 @@ fn redirection_target(tokens: &[ShellToken]) -> Option<&str> {
     errors
 }
 
+/// Returns whether an operator may act on every host, to judge by the token after it.
+pub(crate) fn is_harmless_on_every_host(operator: &ShellToken, next: Option<&ShellToken>) -> bool {
+    let target = next.map_or("", |token| &*token.text);
+    let program = next.map_or("", ShellToken::file_name);
+    match &*operator.text {
+        ">" | ">|" | "&>" | ">&" => {
+            target.starts_with("/dev/")
+                || target.starts_with("/proc/")
+                || target == "-"
+                || target.parse::<u8>().is_ok()
+        }
+        "|" | "|&" => ["logger", "systemd-cat", "ts"].contains(&program),
+        "&&" | "||" | ";" | "&" => ["", "true", ":", "fi", "}"].contains(&program),
+        _ => true,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -18,10 +18,10 @@ use nix::unistd::getpid;
 
 use super::spec::RunSpec;
 use crate::config;
-use crate::crontab::{Observation, ObservedStep, StepShell};
 use crate::job::child::find_program;
 use crate::job::outcome::{AcceptedStatuses, Outcome};
 use crate::job::supervisor::Leftovers;
+use crate::script::verdict::observed::{Observation, ObservedStep, StepShell};
 use crate::system::processes::Ended;
 use crate::system::shell;
 

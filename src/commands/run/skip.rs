@@ -8,11 +8,11 @@ use std::os::unix::fs::FileTypeExt as _;
 
 use crate::commands::claim::refusal::{RefusalKind, Refused};
 use crate::commands::local::daily_mail::{DailyMail, MailRole};
-use crate::crontab::{SkipHazard, find_skip_hazard};
 use crate::exit::Status;
 use crate::lock::Key;
 use crate::output::Console;
 use crate::schedule::ScheduledStart;
+use crate::script::skips::{SkipHazard, find_skip_hazard};
 use crate::system::processes;
 
 /// Changes the status of a skip that `&&` follows, and reports that or an emptied file once a day.

@@ -2,13 +2,13 @@
 //!
 //! Earlier versions lock such an entry and pass it with `--strict`, so this is no `Doubt`.
 
-use super::scripts::{self, Script, has_work};
 use crate::crontab::judge::doubts::runs_only_after_test;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{NamedKeys, named_key};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::naming::looks_generated;
+use crate::script::nesting::{self, Script, has_work};
 use crate::script::roles::{does_work, is_test, requests_host_role};
 use crate::script::shell::ShellToken;
 use crate::script::steps::parse_steps;
@@ -42,7 +42,7 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
 
 /// Returns the name of what seems to check the host before a job. Only two patterns are known.
 pub(in crate::crontab) fn find_host_check(command: &[ShellToken]) -> Option<String> {
-    scripts::find_in_scripts(command, &|script| {
+    nesting::find_in_scripts(command, &|script| {
         find_host_check_with_exit(script).or_else(|| find_host_check_by_request(script))
     })
 }

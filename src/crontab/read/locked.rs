@@ -8,6 +8,7 @@ use super::job_line::JobLine;
 use super::naming::looks_generated;
 use super::times::Times;
 use crate::crontab::note::LineNote;
+use crate::script::redirections::is_harmless_on_every_host;
 use crate::script::roles::is_preparation;
 use crate::script::shell::ShellToken;
 use crate::script::steps::{ShellStep, parse_steps};
@@ -238,25 +239,5 @@ impl<'a> LockedCommand<'a> {
             }
         }
         None
-    }
-}
-
-/// Returns whether an operator may act on every host, to judge by the token after it.
-pub(in crate::crontab) fn is_harmless_on_every_host(
-    operator: &ShellToken,
-    next: Option<&ShellToken>,
-) -> bool {
-    let target = next.map_or("", |token| &*token.text);
-    let program = next.map_or("", ShellToken::file_name);
-    match &*operator.text {
-        ">" | ">|" | "&>" | ">&" => {
-            target.starts_with("/dev/")
-                || target.starts_with("/proc/")
-                || target == "-"
-                || target.parse::<u8>().is_ok()
-        }
-        "|" | "|&" => ["logger", "systemd-cat", "ts"].contains(&program),
-        "&&" | "||" | ";" | "&" => ["", "true", ":", "fi", "}"].contains(&program),
-        _ => true,
     }
 }

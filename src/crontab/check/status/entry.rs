@@ -1,19 +1,19 @@
 //! Suggests a replacement for an entry that breaks a rule. Only the simplest form of each mistake
 //! gets a replacement, because there the change has no side effects.
 
-use super::rules::Rule;
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::check::scripts::{commands, has_work, starts_one_of};
 use crate::crontab::host::{CronHost, shell_requirement};
 use crate::crontab::read::command::are_plain_words;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::masking::without_likely_passwords;
+use crate::script::nesting::{commands, has_work, starts_one_of};
 use crate::script::roles::{FILTERS, is_test};
 use crate::script::shell::{self, ShellToken, TokenKind, quoted, redirects_as_in_bash, unquoted};
 use crate::script::steps::{is_among, parse_shell_call, parse_steps};
 use crate::script::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
+use crate::script::verdict::rules::Rule;
 
 /// Programs that may stop reading early, or write for ever. Under `pipefail`, that fails a good run.
 const PIPE_BREAKERS: &str = "awk head sed yes";

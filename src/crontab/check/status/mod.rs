@@ -6,22 +6,20 @@
 //! `exemptions.rs` says which failures do not count.
 
 mod entry;
-mod exemptions;
-pub(in crate::crontab) mod observed;
-mod rules;
 
 use std::collections::HashSet;
 
-use self::observed::Observation;
-use self::rules::{Rule, broken_rule_on_requests, hidden_parts};
-use super::scripts;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::{has_dispatcher, is_minutely};
+use crate::crontab::judge::doubts::is_minutely;
 use crate::crontab::note::Advice;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::table::Table;
+use crate::script::dispatchers::has_dispatcher;
+use crate::script::nesting;
 use crate::script::steps::parse_steps;
+use crate::script::verdict::observed::Observation;
+use crate::script::verdict::rules::{Rule, broken_rule_on_requests, hidden_parts};
 
 /// Returns at most one remark for each entry. Only the first remark about a rule has the
 /// explanation.
@@ -82,7 +80,7 @@ fn rule_broken_by_job(
         None
     };
 
-    scripts::find_in_scripts(locked.command, &|script| {
+    nesting::find_in_scripts(locked.command, &|script| {
         let hiding_rule = match &observation {
             // A shell that the script starts in turn is not observed.
             Some(observation) if script.shells == 1 => observation.unobserved,

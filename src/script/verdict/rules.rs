@@ -2,7 +2,7 @@
 //!
 //! The list is closed. These cover what real crontabs have, and any other form gets no remark.
 
-use crate::crontab::check::scripts::{Script, commands, has_work, starts_one_of};
+use crate::script::nesting::{Script, commands, has_work, starts_one_of};
 use crate::script::requests::values_of_option;
 use crate::script::roles::{Role, does_work, is_test, requests_host_role, role_of_step};
 use crate::script::shell::{ShellToken, redirects_as_in_bash};
@@ -11,7 +11,7 @@ use crate::script::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// An entry that breaks several rules gets the remark on the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Rule {
+pub(crate) enum Rule {
     Background,
     Pipe,
     LaterCommand,
@@ -20,13 +20,13 @@ pub(super) enum Rule {
 }
 
 /// Commands that do work, and whose status does not become that of their script.
-pub(super) struct HiddenPart<'a> {
+pub(crate) struct HiddenPart<'a> {
     pub rule: Rule,
     pub tokens: &'a [ShellToken],
 }
 
 /// Returns what the first three rules find in a script, in the order of the rules.
-pub(super) fn hidden_parts(script: Script<'_>, is_dash: bool) -> Vec<HiddenPart<'_>> {
+pub(crate) fn hidden_parts(script: Script<'_>, is_dash: bool) -> Vec<HiddenPart<'_>> {
     let found = [
         (Rule::Background, work_in_background(script, is_dash)),
         (Rule::Pipe, work_before_pipe(script)),
@@ -43,7 +43,7 @@ pub(super) fn hidden_parts(script: Script<'_>, is_dash: bool) -> Vec<HiddenPart<
 }
 
 /// Returns the first of the other two rules that applies to a script.
-pub(super) fn broken_rule_on_requests(script: Script<'_>) -> Option<Rule> {
+pub(crate) fn broken_rule_on_requests(script: Script<'_>) -> Option<Rule> {
     if ends_in_ping(script) {
         Some(Rule::Ping)
     } else if is_curl_without_fail(script) {
@@ -88,7 +88,7 @@ fn work_before_pipe(script: Script<'_>) -> Vec<&[ShellToken]> {
 }
 
 /// Returns whether a pipeline ends in a test that decides what runs next.
-pub(super) fn is_condition(pipeline: &Pipeline<'_>, and_or: &AndOr<'_>) -> bool {
+pub(crate) fn is_condition(pipeline: &Pipeline<'_>, and_or: &AndOr<'_>) -> bool {
     let is_last = span_of(pipeline.tokens).end == span_of(and_or.tokens).end;
     !is_last && ends_in_test(pipeline)
 }
@@ -213,6 +213,6 @@ fn loops_ignoring_failure<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a
         .filter(|tokens| is_loop(tokens) && has_work(tokens) && !starts_one_of(tokens, "true :"))
 }
 
-pub(super) fn is_loop(command: &[ShellToken]) -> bool {
+pub(crate) fn is_loop(command: &[ShellToken]) -> bool {
     is_among("for until while", &command[0].text)
 }

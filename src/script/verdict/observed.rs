@@ -7,9 +7,9 @@ use std::ops::Range;
 
 use super::exemptions::{self, mentions_any, reads_status};
 use super::rules::{Rule, hidden_parts};
-use crate::crontab::check::scripts::{Script, has_work, starts_one_of};
-use crate::crontab::judge::doubts::has_dispatcher;
+use crate::script::dispatchers::has_dispatcher;
 use crate::script::inline_script::InlineScript;
+use crate::script::nesting::{Script, has_work, starts_one_of};
 use crate::script::roles::does_work;
 use crate::script::shell::{ShellToken, TokenKind};
 use crate::script::steps::{ShellStep, parse_steps};
@@ -25,7 +25,7 @@ pub(crate) struct Observation {
     /// In the order of the script.
     pub steps: Vec<ObservedStep>,
     /// The first rule that hides a step which is not among them.
-    pub(super) unobserved: Option<Rule>,
+    pub(crate) unobserved: Option<Rule>,
 }
 
 pub(crate) struct ObservedStep {

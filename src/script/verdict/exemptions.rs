@@ -3,7 +3,7 @@
 use nix::libc::SIGPIPE;
 
 use super::rules::{is_condition, is_loop};
-use crate::crontab::check::scripts::{Script, starts_one_of};
+use crate::script::nesting::{Script, starts_one_of};
 use crate::script::roles::{Role, at_most_sends_message, does_work, is_test, role_of_step};
 use crate::script::shell::ShellToken;
 use crate::script::steps::{ShellStep, parse_steps};
@@ -16,7 +16,7 @@ const EARLY_READERS: &str = "egrep fgrep grep head zgrep";
 const CLEANERS: &str = "killall ls pkill rm rmdir unlink";
 
 /// Returns the statuses with which a step has not failed.
-pub(super) fn harmless_statuses(steps: &[ShellStep]) -> Vec<i32> {
+pub(crate) fn harmless_statuses(steps: &[ShellStep]) -> Vec<i32> {
     let mut statuses = vec![0, 128 + SIGPIPE];
     // A file has changed while tar was reading it.
     if steps.iter().any(|step| step.is_one_of("gtar tar")) {
@@ -26,7 +26,7 @@ pub(super) fn harmless_statuses(steps: &[ShellStep]) -> Vec<i32> {
 }
 
 /// Returns whether a command only cleans up around the script's real work, as in `rm old; dump`.
-pub(super) fn only_cleans_up(command: &[ShellToken], script: &[ShellToken]) -> bool {
+pub(crate) fn only_cleans_up(command: &[ShellToken], script: &[ShellToken]) -> bool {
     let has_real_work = |tokens| {
         parse_steps(tokens)
             .iter()
@@ -37,7 +37,7 @@ pub(super) fn only_cleans_up(command: &[ShellToken], script: &[ShellToken]) -> b
 
 /// Returns whether no failure within a part of a script counts, because the script ends by testing
 /// it, as in `job; [ $? -le 1 ]`.
-pub(super) fn is_judged_by_final_test(script: Script<'_>, part: usize) -> bool {
+pub(crate) fn is_judged_by_final_test(script: Script<'_>, part: usize) -> bool {
     let [.., judged, last] = script.list else {
         return false;
     };
@@ -52,7 +52,7 @@ pub(super) fn is_judged_by_final_test(script: Script<'_>, part: usize) -> bool {
 }
 
 /// Returns whether no failure within the pipeline at this position counts.
-pub(super) fn is_pipeline_exempt(and_or: &AndOr<'_>, position: usize) -> bool {
+pub(crate) fn is_pipeline_exempt(and_or: &AndOr<'_>, position: usize) -> bool {
     let pipeline = &and_or.pipelines[position];
     let later = &and_or.pipelines[position + 1..];
     let has_remedy = later
@@ -63,7 +63,7 @@ pub(super) fn is_pipeline_exempt(and_or: &AndOr<'_>, position: usize) -> bool {
 }
 
 /// Returns whether no failure within the command at this position counts.
-pub(super) fn is_command_exempt(pipeline: &Pipeline<'_>, position: usize) -> bool {
+pub(crate) fn is_command_exempt(pipeline: &Pipeline<'_>, position: usize) -> bool {
     let tokens = pipeline.commands[position].tokens;
     let is_retry_loop = is_loop(tokens) && starts_one_of(tokens, "break");
     let has_early_reader = pipeline.commands[position + 1..]
@@ -93,12 +93,12 @@ fn deals_with_failure(branch: &Pipeline<'_>, failed: &Pipeline<'_>) -> bool {
 }
 
 /// Returns whether some tokens use the status of the command before them.
-pub(super) fn reads_status(tokens: &[ShellToken]) -> bool {
+pub(crate) fn reads_status(tokens: &[ShellToken]) -> bool {
     mentions_any(tokens, &["$?", "${?", "PIPESTATUS"])
 }
 
 /// Returns whether the shell may expand one of these texts.
-pub(super) fn mentions_any(tokens: &[ShellToken], texts: &[&str]) -> bool {
+pub(crate) fn mentions_any(tokens: &[ShellToken], texts: &[&str]) -> bool {
     tokens
         .iter()
         .filter(|token| token.has_substitution())

@@ -1,17 +1,17 @@
 //! The scripts and groups around a job, from the outermost one inwards.
 
-use crate::script::inline_script::InlineScript;
-use crate::script::roles::does_work;
-use crate::script::shell::{self, ShellToken};
-use crate::script::steps::{ShellStep, parse_shell_call, parse_steps};
-use crate::script::syntax::{self, AndOr, Command, CommandKind};
+use super::inline_script::InlineScript;
+use super::roles::does_work;
+use super::shell::{self, ShellToken};
+use super::steps::{ShellStep, parse_shell_call, parse_steps};
+use super::syntax::{self, AndOr, Command, CommandKind};
 
 /// How many scripts and groups may enclose a command that is looked at.
 const DEPTH_MAX: usize = 3;
 
 /// A list of commands, with the settings of the shell that runs it.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Script<'a> {
+pub(crate) struct Script<'a> {
     pub list: &'a [AndOr<'a>],
     /// The number of scripts and groups around its commands.
     depth: usize,
@@ -26,7 +26,7 @@ pub(super) struct Script<'a> {
 }
 
 /// Returns the first thing that `look` finds in a command, or in a script or group around its job.
-pub(super) fn find_in_scripts<T>(
+pub(crate) fn find_in_scripts<T>(
     command: &[ShellToken],
     look: &impl Fn(Script<'_>) -> Option<T>,
 ) -> Option<T> {
@@ -40,7 +40,7 @@ pub(super) fn find_in_scripts<T>(
 
 impl<'a> Script<'a> {
     /// Returns the whole script of `sh -c`.
-    pub(super) fn from_inline(inline: &InlineScript<'_>, list: &'a [AndOr<'a>]) -> Self {
+    pub(crate) fn from_inline(inline: &InlineScript<'_>, list: &'a [AndOr<'a>]) -> Self {
         let script = Self {
             list,
             has_pipefail: inline.has_pipefail,
@@ -65,7 +65,7 @@ impl<'a> Script<'a> {
     }
 
     /// Returns the script of a list within one of this script's parts.
-    pub(super) fn enter<'b>(self, and_or: &AndOr<'_>, list: &'b [AndOr<'b>]) -> Script<'b>
+    pub(crate) fn enter<'b>(self, and_or: &AndOr<'_>, list: &'b [AndOr<'b>]) -> Script<'b>
     where
         'a: 'b,
     {
@@ -104,21 +104,21 @@ impl<'a> Script<'a> {
     }
 
     /// Returns the first command that does more than prepare, and the part of the list that has it.
-    pub(super) fn first_working_command(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
+    pub(crate) fn first_working_command(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
         let and_or = self.list.iter().find(|part| has_work(part.tokens))?;
         let command = commands(and_or).find(|command| has_work(command.tokens))?;
         Some((and_or, command))
     }
 
     /// Returns whether a failure counts, which it does unless the user ignores it with `|| true`.
-    pub(super) fn failure_is_not_ignored(self, and_or: &AndOr<'_>) -> bool {
+    pub(crate) fn failure_is_not_ignored(self, and_or: &AndOr<'_>) -> bool {
         let ends_in_true = and_or.pipelines.last().is_some_and(|last| {
             last.runs_on_failure && ["true", ":"].contains(&last.tokens[0].file_name())
         });
         !self.is_failure_ignored && !ends_in_true
     }
 
-    pub(super) fn steps(self) -> impl Iterator<Item = ShellStep> {
+    pub(crate) fn steps(self) -> impl Iterator<Item = ShellStep> {
         self.list
             .iter()
             .flat_map(|and_or| parse_steps(and_or.tokens))
@@ -130,19 +130,19 @@ fn is_errexit_option(word: &str) -> bool {
     word == "errexit" || (word.starts_with('-') && word.contains('e'))
 }
 
-pub(super) fn commands<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a Command<'a>> {
+pub(crate) fn commands<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a Command<'a>> {
     and_or
         .pipelines
         .iter()
         .flat_map(|pipeline| &pipeline.commands)
 }
 
-pub(super) fn has_work(tokens: &[ShellToken]) -> bool {
+pub(crate) fn has_work(tokens: &[ShellToken]) -> bool {
     parse_steps(tokens).iter().any(does_work)
 }
 
 /// Returns whether a command starts one of these programs.
-pub(super) fn starts_one_of(tokens: &[ShellToken], programs: &str) -> bool {
+pub(crate) fn starts_one_of(tokens: &[ShellToken], programs: &str) -> bool {
     parse_steps(tokens)
         .iter()
         .any(|step| step.is_one_of(programs))

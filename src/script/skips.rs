@@ -1,9 +1,9 @@
 //! What the rest of a line does on a host whose `dblock run` skips the job and exits with 0.
 
-use crate::crontab::read::locked::is_harmless_on_every_host;
-use crate::script::inline_script::InlineScript;
-use crate::script::shell::{ShellToken, TokenKind};
-use crate::script::syntax::{self, AndOr, Command, CommandKind};
+use super::inline_script::InlineScript;
+use super::redirections::is_harmless_on_every_host;
+use super::shell::{ShellToken, TokenKind};
+use super::syntax::{self, AndOr, Command, CommandKind};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SkipHazard {
