@@ -6,11 +6,20 @@ use super::shell::{self, ShellToken, TokenKind};
 pub(crate) const DEPTH_MAX: usize = 4;
 
 /// A program that starts the command which follows its own arguments.
-struct Launcher {
-    names: &'static str,
-    options_with_values: &'static str,
+pub(crate) struct Launcher {
+    pub names: &'static str,
+    pub options_with_values: &'static str,
     /// The number of its other arguments.
-    operands: usize,
+    pub operands: usize,
+}
+
+/// The programs that start a step, and are not the step themselves.
+pub(crate) struct Starters {
+    pub launchers: &'static [Launcher],
+    /// Programs that take a script after `-c`.
+    pub shells: &'static str,
+    /// Those shells that take a file or a user first, as in `flock FILE -c SCRIPT`.
+    pub shells_with_operand: &'static str,
 }
 
 impl Launcher {
@@ -97,10 +106,11 @@ const LAUNCHERS: [Launcher; 9] = [
     },
 ];
 
-/// Programs that take a script after `-c`. Those in `WITH_OPERAND` take a file or a user first, as
-/// in `flock FILE -c SCRIPT`.
-const SHELLS: &str = "ash bash dash flock ksh runuser sh su zsh";
-const WITH_OPERAND: &str = "flock runuser su";
+const STARTERS: Starters = Starters {
+    launchers: &LAUNCHERS,
+    shells: "ash bash dash flock ksh runuser sh su zsh",
+    shells_with_operand: "flock runuser su",
+};
 
 /// Where a system installs programs. Elsewhere, a name such as `export` may be anybody's script.
 const SYSTEM_PATHS: [&str; 7] = [
@@ -197,8 +207,13 @@ impl ShellStep {
 
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
 pub(crate) fn parse_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
+    parse_steps_behind(&STARTERS, tokens)
+}
+
+/// Like [`parse_steps`], for a caller whose answer must not change when dblock learns of a launcher.
+pub(crate) fn parse_steps_behind(starters: &Starters, tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
-    collect_steps(tokens, 0, &mut steps);
+    collect_steps(starters, tokens, 0, &mut steps);
     steps
 }
 
@@ -213,7 +228,7 @@ pub(crate) struct ShellCall {
 impl ShellCall {
     /// Returns whether the program is a shell, and not one such as su that starts a shell.
     pub(crate) fn is_shell(&self) -> bool {
-        !is_among(WITH_OPERAND, self.program.file_name())
+        !is_among(STARTERS.shells_with_operand, self.program.file_name())
     }
 
     /// Returns whether the shell gets an option such as `-e`, perhaps among other letters.
@@ -235,13 +250,13 @@ impl ShellCall {
 /// Returns the parts of a simple command that gives a script to a shell, perhaps behind launchers.
 pub(crate) fn parse_shell_call(command: &[ShellToken]) -> Option<ShellCall> {
     let words = without_redirections(command);
-    let words = without_launchers(&words);
+    let words = without_launchers(&STARTERS, &words);
     let [program, options @ .., script] = words else {
         return None;
     };
 
     // `script_of` would take the `pipefail` of `bash -o pipefail -c SCRIPT` for another command.
-    script_of(&without_option_names(words))?;
+    script_of(&STARTERS, &without_option_names(words))?;
 
     Some(ShellCall {
         program: program.clone(),
@@ -291,14 +306,19 @@ fn collect_flocked_files(tokens: &[ShellToken], depth: usize, files: &mut Vec<St
     }
 }
 
-fn collect_steps(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
+fn collect_steps(
+    starters: &Starters,
+    tokens: &[ShellToken],
+    depth: usize,
+    steps: &mut Vec<ShellStep>,
+) {
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
         let (reserved, words) = split_reserved(&words);
-        let words = without_launchers(words);
+        let words = without_launchers(starters, words);
 
-        match script_of(words) {
-            Some(script) if depth < DEPTH_MAX => collect_steps(&script, depth + 1, steps),
+        match script_of(starters, words) {
+            Some(script) if depth < DEPTH_MAX => collect_steps(starters, &script, depth + 1, steps),
             _ if words.is_empty() => {}
             _ => steps.push(ShellStep {
                 words: words.to_vec(),
@@ -338,14 +358,15 @@ fn words_of(command: &[ShellToken]) -> Vec<&ShellToken> {
     words
 }
 
-fn without_launchers(mut words: &[ShellToken]) -> &[ShellToken] {
+fn without_launchers<'a>(starters: &Starters, mut words: &'a [ShellToken]) -> &'a [ShellToken] {
     while let Some((first, rest)) = words.split_first() {
-        let launcher = LAUNCHERS
+        let launcher = starters
+            .launchers
             .iter()
             .find(|launcher| is_among(launcher.names, first.file_name()));
         words = match launcher {
             // In `flock FILE -c SCRIPT`, the launcher acts as a shell.
-            Some(_) if script_of(words).is_some() => break,
+            Some(_) if script_of(starters, words).is_some() => break,
             Some(launcher) => launcher.command(rest),
             None if first.is_assignment() => rest,
             None => break,
@@ -355,18 +376,18 @@ fn without_launchers(mut words: &[ShellToken]) -> &[ShellToken] {
 }
 
 /// Returns the tokens of the script in `sh -c SCRIPT`.
-fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
+fn script_of(starters: &Starters, words: &[ShellToken]) -> Option<Vec<ShellToken>> {
     let [program, between @ .., option, script] = words else {
         return None;
     };
     let announces_script = is_short_option(option) && option.text.ends_with('c');
-    if !is_among(SHELLS, program.file_name()) || !announces_script {
+    if !is_among(starters.shells, program.file_name()) || !announces_script {
         return None;
     }
 
     // An extra operand starts another command, which owns the `-c`, as in `flock FILE job -c X`. A
     // number is taken for an option's value, as in `-w 5`.
-    let own_operands = usize::from(is_among(WITH_OPERAND, program.file_name()));
+    let own_operands = usize::from(is_among(starters.shells_with_operand, program.file_name()));
     let mut operands = between
         .iter()
         .filter(|word| !is_option_or_number(&word.text));

@@ -243,6 +243,60 @@ fn the_alert_layer_and_its_words_are_pure() {
     }
 }
 
+/// A run and `--check` have to reach the same verdict from the same text.
+#[test]
+fn the_script_layer_is_pure() {
+    const ALLOWED: [&str; 5] = [
+        "crate::script::",
+        "crate::system::shell::skip_substitution",
+        "nix::libc::SIGPIPE",
+        "std::ops::",
+        "std::ptr::eq",
+    ];
+    let mut modules = Modules::of_dblock().0;
+    modules.retain(|module, _| layer(module) == "script");
+    assert!(modules.len() > 10, "only {} modules", modules.len());
+    for (module, code) in modules {
+        for path in paths(&code) {
+            let root = path.split("::").next().unwrap_or_default();
+            let is_outside = ["crate", "std", "nix", "libc", "fastrand", "jiff"].contains(&root);
+            let is_allowed = ALLOWED.iter().any(|start| path.starts_with(start));
+            assert!(!is_outside || is_allowed, "{module} uses {path}");
+        }
+    }
+}
+
+/// The key generator shares the shell's grammar with `script/`, but no list of programs.
+#[test]
+fn generated_keys_depend_on_no_word_list_of_the_script_layer() {
+    const GENERATOR: [&str; 6] = [
+        "read::command",
+        "read::key_words",
+        "read::naming",
+        "read::passwords",
+        "write::keys",
+        "write::wrapper",
+    ];
+    const WITHOUT_LISTS: [&str; 7] = [
+        "shell",
+        "syntax",
+        "steps::is_among",
+        "steps::parse_steps_behind",
+        "steps::Launcher",
+        "steps::ShellStep",
+        "steps::Starters",
+    ];
+    let modules = Modules::of_dblock().0;
+    for module in GENERATOR {
+        for path in paths(&modules[&format!("crate::crontab::{module}")]) {
+            if let Some(item) = path.strip_prefix("crate::script::") {
+                let has_no_list = WITHOUT_LISTS.iter().any(|start| item.starts_with(start));
+                assert!(has_no_list, "{module} uses {path}");
+            }
+        }
+    }
+}
+
 /// Stored checksums depend on this code, so no change elsewhere may reach it.
 #[test]
 fn the_frozen_masking_imports_only_its_own_files() {

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use super::job_line::JobLine;
-use crate::script::roles::is_built_in;
+use super::key_words;
 use crate::script::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::script::steps::is_among;
 use crate::script::syntax::span_of;
 
 /// The greatest value of `$RANDOM`.
@@ -80,7 +79,7 @@ pub(in crate::crontab) fn can_run_without_shell(job: &JobLine<'_>, tokens: &[She
 pub(in crate::crontab) fn are_plain_words(tokens: &[ShellToken]) -> bool {
     tokens.iter().all(|token| token.kind == TokenKind::Literal)
         && !tokens[0].is_assignment()
-        && !is_built_in(&tokens[0].text)
+        && !key_words::is_built_in(&tokens[0].text)
 }
 
 /// Returns `SHELL -c '…'` for the job's command from the first of `tokens` to the end.
@@ -186,17 +185,6 @@ fn expands_date(word: &ShellToken) -> bool {
     word.kind == TokenKind::Expanded && word.text.contains("date ")
 }
 
-/// Returns whether the name of a job leaves out a simple command, because it only prepares for the next one.
-///
-/// Generated keys depend on this list, so it is frozen. The living one is in `script/roles.rs`.
-fn is_preparation_for_keys(command: &[ShellToken]) -> bool {
-    const NAMES: &str = "cd test [ [[ sleep . source export set umask ulimit mkdir true : if then ! \
-         command pgrep mountpoint";
-
-    let program = command.iter().find(|word| !word.is_assignment());
-    program.is_none_or(|program| is_among(NAMES, program.file_name()))
-}
-
 /// Splits a command at its control operators.
 pub(super) fn simple_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
     tokens
@@ -206,5 +194,5 @@ pub(super) fn simple_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[S
 
 /// Returns the simple commands that do more than prepare for others.
 pub(super) fn main_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
-    simple_commands(tokens).filter(|command| !is_preparation_for_keys(command))
+    simple_commands(tokens).filter(|command| !key_words::is_preparation(command))
 }

@@ -7,6 +7,7 @@
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
 //! | `date_test.rs`, `dated_job.rs` | a test of the date; a command that begins with one |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
+//! | `key_words.rs` | the frozen word lists on which keys depend |
 //! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
 //! | `arguments.rs`, `directives.rs` | the options in such a line, and those in its comment |
 //! | `expansion.rs`, `usage.rs` | its arguments with the values of the crontab's variables; what is wrong with them |
@@ -22,6 +23,7 @@ pub(super) mod dated_job;
 pub(super) mod directives;
 pub(super) mod expansion;
 pub(super) mod job_line;
+mod key_words;
 pub(super) mod launch;
 pub(super) mod locked;
 pub(super) mod naming;

@@ -1,8 +1,9 @@
 //! Finds a word that a job pipes into another program as a password.
 
 use super::command::main_commands;
+use super::key_words::STARTERS;
 use crate::script::shell::{self, ShellToken};
-use crate::script::steps::{ShellStep, is_among, parse_steps};
+use crate::script::steps::{ShellStep, is_among, parse_steps_behind};
 
 /// The words in the name of an option that is about a password.
 const SECRETS: &str = "pass passin passout passphrase passwd password secret token";
@@ -90,7 +91,7 @@ fn reads_password(command: &[ShellToken]) -> bool {
     if is_sudo_reading_input(command) {
         return true;
     }
-    parse_steps(command)
+    parse_steps_behind(&STARTERS, command)
         .first()
         .is_some_and(|step| has_option_implying_stdin(step) || has_option_naming_stdin(step))
 }
