@@ -36,8 +36,6 @@ pub(crate) use check::mistakes::find_mistakes;
 pub(crate) use check::refusals::check_refused_lines;
 pub(crate) use check::review::{check_missing_settings, review};
 pub(crate) use check::settings::advice_on_settings;
-pub(crate) use check::skips::{SkipHazard, find_skip_hazard};
-pub(crate) use check::status::observed::{Observation, ObservedStep, StepShell};
 pub(crate) use host::{BusyBoxCron, CronHost, StoreSetting};
 pub(crate) use judge::doubts::has_dated_release_path;
 pub(crate) use note::{Advice, LineNote};

@@ -10,8 +10,6 @@
 //! | `refusals.rs`, `time_fields.rs` | the lines for which cron may ignore the whole crontab |
 //! | `host_checks.rs`, `recipients.rs` | the advice on a check that may choose the host, and on alert entries that share a recipient |
 //! | `date_tests.rs` | a date test under the lock, or in front of an entry that starts too rarely |
-//! | `scripts.rs` | the scripts and groups around a job, which `status/` and `host_checks.rs` look at |
-//! | `skips.rs` | what the rest of a line does on a host that skips the job |
 //! | `passwords.rs` | the advice on a password that cron would mail |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
@@ -27,8 +25,6 @@ mod preferences;
 mod recipients;
 pub(super) mod refusals;
 pub(super) mod review;
-mod scripts;
 pub(super) mod settings;
-pub(super) mod skips;
 pub(super) mod status;
 mod time_fields;

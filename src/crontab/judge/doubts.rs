@@ -14,9 +14,10 @@ use crate::crontab::read::dated_job::DatedJob;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
 use crate::crontab::read::times::Times;
+use crate::script::dispatchers::has_dispatcher;
 use crate::script::roles::{FILTERS, may_be_test};
 use crate::script::shell::ShellToken;
-use crate::script::steps::{ShellStep, is_among, parse_steps};
+use crate::script::steps::{ShellStep, parse_steps};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
@@ -212,18 +213,6 @@ fn is_followed_only_by_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
 
 pub(in crate::crontab) fn is_minutely(job: &JobLine<'_>) -> bool {
     job.fields.starts_with("* ") || job.fields.starts_with("*/1 ")
-}
-
-pub(in crate::crontab) fn has_dispatcher(steps: &[ShellStep], is_minutely: bool) -> bool {
-    // Laravel and Crunz, Magento, Yii, Symfony, TYPO3 and CodeIgniter.
-    const TASKS: &str =
-        "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";
-    // Scripts of these names are dispatchers if they run each minute.
-    const SCRIPTS: &str = "cron.php cron.sh scheduler.php";
-
-    steps.iter().flat_map(|step| &step.words).any(|word| {
-        is_among(TASKS, &word.text) || (is_minutely && is_among(SCRIPTS, word.file_name()))
-    })
 }
 
 pub(crate) fn has_dated_release_path(command: &str) -> bool {
