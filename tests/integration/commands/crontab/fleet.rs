@@ -237,9 +237,8 @@ fn output_is_offered_only_if_the_store_can_keep_it() {
 fn without_questions_the_risks_are_named_and_only_what_is_new_is_shown() {
     let host = on_server(CRONTAB, "");
     host.install("--yes").code(0).says(&[
-        "a different host each time",
+        "runs on only one host",
         "backs up",
-        "DBLOCK_PREFER",
         "interrupted",
         "--at-most-once",
     ]);
