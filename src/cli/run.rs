@@ -112,7 +112,7 @@ pub(crate) struct RunOptions {
     pub grace: Option<Duration>,
     /// With --every, whether a person or a scheduler has started this run
     ///
-    /// Without this option, dblock treats a run in a terminal as manual: it ignores --tries, but obeys
+    /// Without this option, dblock treats a run in a terminal as manual, but still applies --tries,
     /// --at-most-once and --wait. 'docker exec -t' and 'ssh -t' also allocate a terminal.
     #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
     pub trigger: Option<TriggerArg>,
@@ -120,6 +120,8 @@ pub(crate) struct RunOptions {
     #[arg(long, help_heading = "Lock")]
     pub at_most_once: bool,
     /// With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER
+    ///
+    /// By default, the job's hosts go in the order of their names. An empty list turns that off.
     #[arg(long, value_name = "HOST,...", help_heading = "Lock")]
     pub prefer: Option<String>,
     /// The job should always be running, and is reported if it is down; implies --wait and --leftovers kill

@@ -88,6 +88,15 @@ fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
     Some(advice.to_owned())
 }
 
+/// Returns the warning that a rerun would start later than the job's `--wait` allows, if it would.
+fn warning_of_deadline(facts: Facts<'_>) -> Option<String> {
+    let deadline = facts.schedule?.job.passed_deadline()?;
+    Some(format!(
+        "this overrides the --wait deadline of {}",
+        facts.format_time(deadline)
+    ))
+}
+
 /// Returns the advice to copy the job's command from the crontab, followed by `how`.
 fn run_crontab_line(facts: Facts<'_>, how: &str) -> String {
     let last = facts.past.last.as_ref();
@@ -103,6 +112,7 @@ pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
     let who = facts.last_runner()?;
     let command = rerun_command(facts, who, false)?;
     let mut remarks = vec![format!("as {}", who.user)];
+    remarks.extend(warning_of_deadline(facts));
     remarks.extend(advice_before_first_run(facts));
     remarks.extend(advice_on_variables(facts));
     Some(FollowUp::only_on_card("run it", command).with_effect(&remarks.join("; ")))
@@ -116,6 +126,14 @@ fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Opt
     let has_slots = facts.past.has_slots || facts.rows.iter().any(|row| row.slots > 1);
     let last = facts.past.last.as_ref()?;
     if has_slots || last.claimant.command != who.command {
+        return None;
+    }
+
+    // The fix may have come with the new command.
+    if facts
+        .schedule
+        .is_some_and(|state| state.job.is_replaced_command(who))
+    {
         return None;
     }
 
@@ -207,7 +225,10 @@ impl<'a> Rerun<'a> {
         }
 
         let command = self.who.and_then(|who| rerun_command(facts, who, false));
+        let deadline = warning_of_deadline(facts);
+        let is_past_deadline = deadline.is_some();
         let mut remarks = vec![self.circumstances.join(", ")];
+        remarks.extend(deadline);
         if facts.schedule.is_some() {
             remarks.extend(advice_before_first_run(facts));
             remarks.extend(match command {
@@ -220,12 +241,30 @@ impl<'a> Rerun<'a> {
         remarks.retain(|remark| !remark.is_empty());
         let effect = remarks.join("; ");
 
-        let mut diagnosis = match (command, facts.schedule) {
-            (Some(command), _) => Diagnosis::with_command_step(kind, headline, &command),
-            (None, Some(_)) => Diagnosis::new(kind, headline, &run_crontab_line(facts, "by hand")),
-            (None, None) => Diagnosis::new(kind, headline, "start the job again"),
+        let step = match (command, facts.schedule) {
+            (Some(command), _) => NextStep::Command(command),
+            // That option would lift the protection of `--at-most-once`.
+            (None, Some(_)) if facts.uses_at_most_once() && !is_past_deadline => {
+                NextStep::Sentence(run_crontab_line(facts, "by hand"))
+            }
+            (None, Some(_)) => NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
+            (None, None) => NextStep::Sentence("start the job again".to_owned()),
         };
+        if is_past_deadline {
+            let rerun = FollowUp::new("if so", "if so", step).with_effect(&effect);
+            return Diagnosis::new(
+                kind,
+                headline,
+                "decide whether the job may still run this late",
+            )
+            .with_follow_up(rerun)
+            .with_card_command("dismiss", resolve_command(facts));
+        }
 
+        let mut diagnosis = match step {
+            NextStep::Command(command) => Diagnosis::with_command_step(kind, headline, &command),
+            NextStep::Sentence(sentence) => Diagnosis::new(kind, headline, &sentence),
+        };
         if facts.schedule.is_none() {
             // Without a schedule, no later run is sure to clear the problem, so offer `resolve`.
             diagnosis = diagnosis.with_follow_up(FollowUp::new(
@@ -263,7 +302,8 @@ fn with_at_most_once_choices(
         ),
     };
     let user = who.map(|who| format!("as {}", who.user));
-    let effect = Vec::from_iter(user.into_iter().chain(set_variables)).join("; ");
+    let remarks = [user, warning_of_deadline(facts), set_variables];
+    let effect = remarks.into_iter().flatten().collect::<Vec<_>>().join("; ");
 
     let rerun =
         FollowUp::new("if safe", "if it is safe to run it again", step).with_effect(&effect);

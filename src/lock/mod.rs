@@ -35,8 +35,8 @@ pub(crate) use slots::schedule_slots;
 pub(crate) use slots::write_order;
 pub(crate) use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
-    COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT,
-    REPEATS_SLOT, RESOLUTION_SLOT, ROSTER_SLOT, SERVICE_SLOT, SHARED_SLOT_COUNT, SHARED_SLOTS,
-    VARIANTS_SLOT, is_state_slot, retired_slots,
+    COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, MOVES_SLOT, ONCE_SLOT, ORDER_SLOT,
+    ORIGINS_SLOT, REPEATS_SLOT, RESOLUTION_SLOT, ROSTER_SLOT, SERVICE_SLOT, SHARED_SLOT_COUNT,
+    SHARED_SLOTS, VARIANTS_SLOT, is_state_slot, retired_slots,
 };
 pub(crate) use time_limit::TimeLimit;

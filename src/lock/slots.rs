@@ -34,6 +34,9 @@ pub(crate) const SERVICE_SLOT: u16 = SHARED_SLOTS.start - 6;
 /// The slot of the hosts that start a scheduled job.
 pub(crate) const ROSTER_SLOT: u16 = SHARED_SLOTS.start - 7;
 
+/// The slot of the crontab lines that declarations have replaced.
+pub(crate) const MOVES_SLOT: u16 = SHARED_SLOTS.start - 8;
+
 /// The slots of the pages of a ledger, under the key of a recipient of alerts.
 pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..SERVICE_SLOT;
 
@@ -57,7 +60,7 @@ struct RecordSlot {
 /// run that the schedule already has is not recorded again. The coverage is written last, because it
 /// hands its gaps over to the journal.
 #[rustfmt::skip]
-const RECORDS: [RecordSlot; 11] = [
+const RECORDS: [RecordSlot; 12] = [
     RecordSlot { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
     RecordSlot { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
     RecordSlot { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
@@ -69,6 +72,7 @@ const RECORDS: [RecordSlot; 11] = [
     RecordSlot { slot: ORDER_SLOT,      of_schedule: false, retired: true,  write: 5 },
     RecordSlot { slot: SERVICE_SLOT,    of_schedule: false, retired: true,  write: 10 },
     RecordSlot { slot: ROSTER_SLOT,     of_schedule: true,  retired: true,  write: 11 },
+    RecordSlot { slot: MOVES_SLOT,      of_schedule: true,  retired: true,  write: 12 },
 ];
 
 #[cfg(any(feature = "net", feature = "sqlite"))]

@@ -240,6 +240,14 @@ impl JobRecords {
         });
     }
 
+    /// Records that a declared job has new times from `now` on.
+    pub(crate) fn expect_new_times_after(&mut self, now: StoreTime) {
+        if let Some(declaration) = &mut self.journal.declared {
+            declaration.since = Some(now);
+            declaration.edited = None;
+        }
+    }
+
     /// Returns the edit at which the job was overdue, unless it has succeeded or been resolved since.
     pub(crate) fn overdue_edit(&self) -> Option<OverdueEdit> {
         self.repeats
@@ -292,7 +300,7 @@ impl JobRecords {
         });
     }
 
-    /// Returns the id of the declared command, if the job has had no run and its entry shows the command.
+    /// Returns the id of the command that has been declared since the last run began, if its entry shows it.
     pub(crate) fn declared_command(&self) -> Option<u32> {
         self.journal.declared?.command
     }

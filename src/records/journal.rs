@@ -74,7 +74,7 @@ pub(super) struct Declaration {
     /// When a declaration has last replaced the times or the grace of a known job.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) edited: Option<StoreTime>,
-    /// The id of its command, until the job has had a run. Versions before 0.3.0 drop it.
+    /// The id of its command, until the next run begins. Versions before 0.3.0 drop it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) command: Option<u32>,
 }

@@ -10,6 +10,7 @@
 //! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
 //! | 59994 | the [`Service`] | JSON across the four text columns |
 //! | 59993 | the [`Roster`](roster::Roster) of hosts | JSON across the four text columns |
+//! | 59992 | the [`Moves`] of a job's times | JSON across the four text columns |
 //! | 1000 to 59993 of a recipient's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //! | 1000 to 1999 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
 //!
@@ -28,6 +29,7 @@ mod job_records;
 pub(crate) mod journal;
 mod ledger;
 mod mark;
+mod moves;
 mod note;
 pub(crate) mod origins;
 pub(crate) mod repeats;
@@ -50,6 +52,7 @@ pub(crate) use job_records::{JobRecords, mark_gap_notified};
 pub(crate) use ledger::{Ledger, LedgerEntry, SentAs};
 pub use mark::Mark;
 pub(crate) use mark::{Condition, MarkCheck, MarkKind};
+pub(crate) use moves::Moves;
 pub(crate) use note::SuccessBegin;
 pub(crate) use origins::{Origin, Origins};
 pub(crate) use repeats::Repeats;

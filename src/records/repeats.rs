@@ -64,6 +64,10 @@ pub(crate) struct Repeats {
     /// can tell a removed job from a store that has lost its data. Versions before 0.3.0 drop it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) retired: Option<StoreTime>,
+    /// When a scheduler's invocation of an interval job was skipped more than a quarter of the interval
+    /// into a pause, which lengthens that pause. Version 0.3.0 drops it, and always has the long pause.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) skipped: Option<StoreTime>,
     /// In the order of their due times.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) restarts: Vec<Restart>,

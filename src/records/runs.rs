@@ -38,7 +38,7 @@ pub(crate) enum RecordedRunState {
     Unrecorded,
     /// The run has recorded an interruption, or a later invocation has found the run dead.
     Interrupted,
-    /// The run was interrupted, but counts as ended, because it was started manually or by a
+    /// The run was interrupted, but counts as ended, because it was started with `--trigger manual` or by a
     /// version before 0.2.3.
     Stopped,
     /// The job has succeeded, has failed, or could not be started.
@@ -271,8 +271,7 @@ impl JobRecords {
         if let Some(run) = &mut self.journal.run
             && run.token == token
         {
-            // A person may stop their own runs as often as they like.
-            run.ended = end_cause != JobEndCause::Interrupted || is_manual;
+            run.ended = end_cause != JobEndCause::Interrupted;
         }
 
         match end_cause {
@@ -280,7 +279,6 @@ impl JobRecords {
                 self.repeats.begun.retain(|run| run.start != start);
                 self.repeats.unstarted = token;
             }
-            JobEndCause::Interrupted if is_manual => self.repeats.stopped = token,
             JobEndCause::Cancelled => self.repeats.cancelled = token,
             JobEndCause::Interrupted | JobEndCause::Finished => {}
         }
@@ -296,6 +294,25 @@ impl JobRecords {
         } else {
             note.set_failure(now, &entry.claimant.host, entry.status);
         }
+    }
+
+    /// Keeps an interrupted run from counting against `--tries`.
+    pub(crate) fn excuse_interruption(&mut self, token: Token) {
+        if let Some(run) = &mut self.journal.run
+            && run.token == token.0
+        {
+            run.ended = true;
+        }
+        self.repeats.stopped = token.0;
+    }
+
+    /// Returns when a scheduler's invocation of an interval job was last skipped well into a pause.
+    pub(crate) fn skip_in_pause(&self) -> Option<StoreTime> {
+        self.repeats.skipped
+    }
+
+    pub(crate) fn set_skip_in_pause(&mut self, at: StoreTime) {
+        self.repeats.skipped = Some(at);
     }
 
     /// Records the end of a run that could not do so itself.

@@ -4,11 +4,13 @@
 use std::time::Duration;
 
 use super::advice::Observer;
+use super::decision::calendar::Calendar;
 use super::decision::decide::{CheckIn, Decision, Stage, decide};
 use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::decision::progress::is_blocked_or_leased;
+use super::decision::shared_runs::SharedRun;
 use super::decision::skip_reason::SkipReason;
 use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
@@ -27,8 +29,21 @@ impl CheckIn {
         let stored = state.job.records.clone();
 
         let holders = rules::holders(rows, now);
-        let decision = decide(&state.job, self, &holders);
         let is_first_call = self.stage == Stage::Arriving && !self.start.admission.has_arrived;
+        let mut call = self.clone();
+        if is_first_call && self.start.policy.orders_hosts_by_name {
+            call.start.policy.preference = state.preference_by_name(&self.start);
+        }
+        let decision = decide(&state.job, &call, &holders);
+        if decision
+            .skip_reason
+            .as_ref()
+            .is_some_and(SkipReason::is_served)
+        {
+            state
+                .job
+                .note_skip_in_pause(&decision.start, &holders, self.waited);
+        }
         let is_arriving_or_running =
             is_first_call || decision.token_of_new_run(self.stage).is_some();
         let mut answer = state.record_check_in(self.stage, decision, holders);
@@ -55,6 +70,11 @@ impl CheckIn {
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.start) {
             row.set_times(answer.start.period(), answer.start.cron_expression());
             row.clone().write(rows);
+        } else if is_done && state.job.has_to_adopt_later_times(&answer.start) {
+            row.set_times(answer.start.period(), answer.start.cron_expression());
+            row.clone().write(rows);
+            state.job.records.adopt_grace_and_offset(&answer.start);
+            state.job.records.expect_new_times_after(now.store_time());
         }
 
         if let Some(records) = state.records_after_abandoned_run(self.stage, &answer) {
@@ -169,6 +189,16 @@ impl ScheduleState {
 }
 
 impl ScheduledJob {
+    /// Returns whether an invocation that shares an earlier run has to store its own times, as its run
+    /// would have. Otherwise the job would be overdue on the day when the earlier line is gone.
+    fn has_to_adopt_later_times(&self, start: &ScheduledStart) -> bool {
+        let stored_line = self.calendar.as_ref().map(Calendar::line_checksum);
+        let is_later = |run: SharedRun| run.stamp.at < start.due_at;
+        !start.trigger.is_manual()
+            && stored_line != Some(start.stamp().line)
+            && self.shared_success(start).is_some_and(is_later)
+    }
+
     /// Records that an invocation begins its run. If it restarts an interrupted run, stores that
     /// run's host in `start.admission.restart_of`.
     pub(super) fn begin_run(&mut self, start: &mut ScheduledStart, token: Token) {

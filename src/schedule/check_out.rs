@@ -118,7 +118,8 @@ impl ScheduledJob {
         let is_new_due_time = self
             .tries_for_due_time(start)
             .is_none_or(|tried| tried.is_done && start.is_interval());
-        if is_new_due_time {
+        let is_another_try = self.failed_tries(start).is_some();
+        if is_new_due_time && !is_another_try {
             self.records.set_last_tried_due(start.stamp());
         }
     }
@@ -140,6 +141,9 @@ impl ScheduledJob {
             start.end_cause,
             self.now,
         );
+        if start.end_cause == JobEndCause::Interrupted && start.trigger.is_exempt_from_tries() {
+            self.records.excuse_interruption(entry.grant.token);
+        }
 
         if entry.succeeded() {
             self.records.due_record_or_add(start).mark_done();
@@ -267,7 +271,7 @@ impl ScheduledJob {
 }
 
 /// Returns whether a failed run counts against the tries of its due time. Only the job's own result
-/// does, which includes running out of time. A person may try as often as they like.
+/// does, which includes running out of time. With `--trigger manual`, a person may try as often as they like.
 fn uses_up_a_try(entry: &Entry, start: &ScheduledStart) -> bool {
     let is_fault_of_job = matches!(
         entry.ending,
@@ -277,7 +281,7 @@ fn uses_up_a_try(entry: &Entry, start: &ScheduledStart) -> bool {
         start.end_cause,
         JobEndCause::Finished | JobEndCause::Cancelled
     );
-    is_fault_of_job && is_finished_or_cancelled && !start.trigger.is_manual()
+    is_fault_of_job && is_finished_or_cancelled && !start.trigger.is_exempt_from_tries()
 }
 
 #[cfg(test)]
@@ -371,9 +375,9 @@ mod tests {
     }
 
     #[test]
-    fn a_run_by_hand_that_fails_uses_up_no_try() {
+    fn a_failure_with_trigger_manual_uses_up_no_try() {
         let (mut key, mut start) = (TestKey::default(), hourly(60));
-        start.trigger = Trigger::Terminal;
+        start.trigger = Trigger::Forced;
         key.run(&start, 3);
         assert_eq!(failures(&key), 0);
     }

@@ -11,7 +11,7 @@ use super::identity;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Key, Now};
-use crate::records::{Resolution, ScheduleRow};
+use crate::records::{Moves, Resolution, ScheduleRow};
 use crate::system::moment::StoreTime;
 
 /// A crontab on one host.
@@ -123,14 +123,32 @@ fn moment_before_open_due_time(job: &ScheduledJob) -> StoreTime {
         .min(job.now)
 }
 
-/// Expects a job from its next due time on.
+/// Expects a job from its next due time on. A crontab may have several `entries` for it.
 pub(crate) fn declare(
     rows: &mut Rows,
     key: &Key,
-    job: &DeclaredJob,
+    entries: &[DeclaredJob],
     declarer: &Declarer,
     now: Now,
 ) {
+    let stored = ScheduleState::from_rows(rows, now).and_then(|state| state.job.calendar);
+    for entry in entries {
+        declare_entry(rows, key, entry, declarer, now);
+    }
+
+    if let Some(stored) = stored {
+        let lines: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| entry.calendars().next())
+            .map(Calendar::line_checksum)
+            .collect();
+        let mut moves = Moves::read(rows);
+        moves.declare(lines, stored.line_checksum(), now.store_time());
+        moves.write(rows, now);
+    }
+}
+
+fn declare_entry(rows: &mut Rows, key: &Key, job: &DeclaredJob, declarer: &Declarer, now: Now) {
     let declared_at = now.store_time().taken_as_host_time();
     let stored_row = ScheduleRow::read(rows);
     let is_known = stored_row.is_some();
@@ -170,7 +188,9 @@ pub(crate) fn declare(
         job.zones_checksum(),
         since,
     );
-    if records.last_run().is_none() {
+    // The journal has little room, and usually knows the command from the last run.
+    let last_command = records.last_run().map(|run| run.job.id);
+    if job.command != last_command {
         records.set_declared_command(job.command);
     }
     if is_edit {
@@ -234,7 +254,13 @@ mod tests {
 
     fn declare_job(key: &mut TestKey, host: &str, job: &DeclaredJob, minute: u32) {
         let name = fixtures::key_name();
-        declare(&mut key.rows, &name, job, &crontab_on(host), now(minute));
+        declare(
+            &mut key.rows,
+            &name,
+            std::slice::from_ref(job),
+            &crontab_on(host),
+            now(minute),
+        );
     }
 
     fn declare_on(key: &mut TestKey, host: &str, calendar: &str, minute: u32) {

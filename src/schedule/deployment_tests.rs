@@ -57,7 +57,7 @@ impl Job {
             fixtures::key_name(),
             Declarer::new("", "root", "web-1".into()),
         );
-        declare(&mut self.key.rows, &name, &job, &declarer, now(minute));
+        declare(&mut self.key.rows, &name, &[job], &declarer, now(minute));
     }
 
     /// Returns the invocation with all that the store has added, unless it need not run the job.

@@ -133,8 +133,8 @@ impl ScheduleState {
         };
         let has_begun = self.job.host_of_at_most_once_run_in(gap).is_some();
 
-        let is_tolerated = self.job.tolerates_failure(first)
-            && !self.job.is_past_grace(first, self.job.next_due(last));
+        let is_tolerated = !self.job.is_past_grace(first, self.job.next_due(last))
+            && self.job.tolerates_failures(first, last);
         if is_tolerated {
             MissKind::Harmless
         } else if self.is_covered_by_maintenance(first, last) && !has_begun {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `decision/` | which due time an invocation belongs to, whether it runs the job, and when the job is overdue |
 //! | `advice/` | what may be wrong with the job's crontab lines or hosts. It never affects the decision |
-//! | `hosts/` | which hosts start the job, and what is wrong with them. Nor does that affect the decision |
+//! | `hosts/` | which hosts start the job, which of them goes first, and what is wrong with them. Nor does that affect whether the job runs |
 //!
 //! The files beside them write the records:
 //!
@@ -36,6 +36,8 @@ mod identity;
 mod long_runs;
 mod maintenance;
 mod missed;
+#[cfg(test)]
+mod move_tests;
 mod replaced_times;
 mod resolve;
 mod state;

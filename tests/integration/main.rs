@@ -140,6 +140,7 @@ mod commands {
     mod many_jobs;
     mod mismatches;
     mod month;
+    mod once_only;
     mod prefer;
     mod rerun_variables;
     mod resolve;

@@ -188,6 +188,7 @@ impl Claim {
             is_scheduled: start.is_some(),
             outwaits_outage: wanted.outwaits_outage,
             has_announced_wait: false,
+            has_logged_head_start: false,
             is_standby: self.is_service,
             announced_holders: Vec::new(),
             is_manual: start.is_some_and(|start| start.trigger.is_manual()),
@@ -277,6 +278,7 @@ struct WaitingCommand<'a, 'start> {
     outwaits_outage: bool,
     /// Whether a line about the wait was printed without `--verbose`.
     has_announced_wait: bool,
+    has_logged_head_start: bool,
     /// A standby may wait for months, so it names each holder only once.
     is_standby: bool,
     /// The holders that the last printed line was about.
@@ -289,6 +291,20 @@ struct WaitingCommand<'a, 'start> {
 }
 
 impl WaitingCommand<'_, '_> {
+    /// Says once that a scheduled start lets other hosts go first.
+    fn log_head_start(&mut self, machine: &Acquisition) {
+        let Some(start) = machine.scheduled_start() else {
+            return;
+        };
+        if start.admission.has_arrived && !std::mem::replace(&mut self.has_logged_head_start, true)
+        {
+            let delay = output::format_exact_duration(start.delay_for_preferred_hosts());
+            self.console.info(&format_args!(
+                "waiting {delay} so that other hosts can go first; see --prefer"
+            ));
+        }
+    }
+
     /// Says what the command is waiting for, if that is known, and sets the next reminder.
     fn explain_wait(&mut self, machine: &Acquisition, error: Option<&StoreError>, now: Tick) {
         let line = match error {
@@ -373,6 +389,8 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         if machine.is_ending() {
             return None;
         }
+
+        self.log_head_start(machine);
 
         let now = clock::now();
         let place_expected_by = machine.holders_seen_at() + ROWS_FRESH_FOR;

@@ -310,6 +310,10 @@ impl Refused {
 fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bool) -> String {
     let status = command_for_key("status", key);
     let user = config::claimant(&[], None).user;
+    let deadline = match refused_start.start.policy.latest_start {
+        Some(_) => "if the job may run after its --wait deadline, which this overrides, ",
+        None => "",
+    };
     match rerun_line(
         key,
         refused_start.start,
@@ -318,7 +322,7 @@ fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bo
     ) {
         Some(line) if is_outage => format!(
             "; once this is fixed, check with '{status}' that no other host has run the job; then \
-             switch to user {user}, export any variables that the job needs and run: {line}"
+             {deadline}switch to user {user}, export any variables that the job needs and run: {line}"
         ),
         _ => format!("; to see whether the job has run, use '{status}' on another host"),
     }

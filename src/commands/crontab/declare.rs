@@ -61,8 +61,8 @@ pub(super) fn declare<'a>(
     }
 
     let rule = |key: &Key, rows: &mut Rows, now| {
-        for declared in jobs_by_key.get(key).into_iter().flatten() {
-            schedule::declare(rows, key, declared, declarer, now);
+        if let Some(entries) = jobs_by_key.get(key) {
+            schedule::declare(rows, key, entries, declarer, now);
         }
     };
     let keys: Vec<Key> = jobs_by_key.keys().map(|&key| key.clone()).collect();

@@ -42,10 +42,7 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
-use crate::lock::Key;
 use crate::output::{self, Console};
-use crate::schedule::ScheduledStart;
-use crate::store::Endpoint;
 use crate::system::clock;
 use crate::system::signals::Inherited;
 
@@ -94,7 +91,11 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let scheduled_start = setup.scheduled_start.take();
     let start = scheduled_start.as_ref();
     let asked_at = clock::now();
-    log_request(store, &claim.key, start, console);
+    console.info(&format_args!(
+        "requesting the lock \"{}\" from {}",
+        claim.key,
+        store.identity()
+    ));
 
     let mut outage = OutageAlarm::new(epilogue, start, asked_at, console);
     let turns = setup.turns.take();
@@ -146,23 +147,6 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             }
             Ok(epilogue.finish_refused(refused, start, waited, console, Some(&mut setup.events)))
         }
-    }
-}
-
-fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, console: Console) {
-    console.info(&format_args!(
-        "requesting the lock \"{key}\" from {}",
-        store.identity()
-    ));
-
-    if let Some(start) = start
-        && !start.delay_for_preferred_hosts().is_zero()
-    {
-        let head_start = output::format_exact_duration(start.delay_for_preferred_hosts());
-        console.info(&format_args!(
-            "if the job is not already done, this host will wait {head_start} so that the \
-             preferred hosts can go first"
-        ));
     }
 }
 

@@ -384,6 +384,7 @@ fn policy_from(args: &RunOptions) -> RunPolicy {
         grace: args.grace,
         at_most_once: args.at_most_once,
         latest_start: args.lock.wait.flatten(),
+        orders_hosts_by_name: args.prefer.is_none(),
         preference: None,
         preferred_host: None,
     };

@@ -129,7 +129,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     latest_start: None,
                 };
                 let crontab = Declarer::new("", "deploy", "web-2".into());
-                schedule::declare(&mut noted, &key, &job, &crontab, now(ago(age)));
+                schedule::declare(&mut noted, &key, &[job], &crontab, now(ago(age)));
             }
             "no-history" => entries.clear(),
             "refused" => refused_at = Some(StoreTime::from_unix_millis(ago(age))),
@@ -321,7 +321,7 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first export any variables that the job needs)
         cron, ok 29h, failed 5h, no-history
             FAILING: the last run failed at <5h> on web-2 (exit 3)
-            run its crontab line by hand (once the cause is fixed; first export any variables that the crontab sets)
+            run its crontab line with --trigger manual (once the cause is fixed; first export any variables that the crontab sets)
         failed 2h, failed 1h, held 1m
             FAILING: failed 2 times since <2h>, most recently on web-2 (exit 3)
             wait: web-2 is running it now

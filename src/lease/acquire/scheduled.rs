@@ -101,6 +101,10 @@ impl Acquisition {
         } = *answer;
 
         if self.check_ins.stage_before_attempt() == Some(Stage::Arriving) {
+            // Without `--prefer`, only the store knows which hosts go first.
+            if let Some(own) = &mut self.wanted.scheduled_start {
+                own.policy.preference.clone_from(&start.policy.preference);
+            }
             let head_start = self
                 .scheduled_start()
                 .map(ScheduledStart::delay_for_preferred_hosts)

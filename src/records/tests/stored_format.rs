@@ -22,7 +22,7 @@ use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
 use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, JobRecords, ScheduleRow, Stamp};
-use crate::records::{Repeats, Resolution};
+use crate::records::{Moves, Repeats, Resolution};
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::{Clock, HostTime, Moment};
 
@@ -687,6 +687,26 @@ fn repeats_with_a_fast_clock_a_preferred_host_and_an_edit() {
         r#""edit":{"at":4,"missed":{"count":1,"first":3,"last":3,"total":0}}}"#
     );
     assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+}
+
+#[test]
+fn repeats_with_a_skip_that_lengthens_a_pause() {
+    let repeats = Repeats {
+        skipped: Some(time(7)),
+        ..Repeats::default()
+    };
+    let json = r#"{"skipped":7}"#;
+    assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+}
+
+#[test]
+fn moves_of_a_job() {
+    let moves = Moves {
+        declared: vec![NIGHTLY],
+        replaced: vec![(EVERY_TEN_MINUTES, time(7))],
+    };
+    let json = r#"{"declared":[1505276350],"replaced":[[4026929240,7]]}"#;
+    assert_record(59992, json, &moves, Moves::read, Moves::write);
 }
 
 #[test]

@@ -12,11 +12,9 @@ impl Observer<'_> {
         if self.job.records.run_for(start).is_some() {
             return;
         }
-        let first_host = start
-            .policy
-            .preference
-            .as_ref()
-            .map(|preference| &*preference.first_host);
+        let policy = &start.policy;
+        let is_behind = policy.preference.is_some();
+        let first_host = policy.preferred_host.as_deref().filter(|_| is_behind);
         self.evidence
             .origins
             .set_absent_preferred_host(first_host, start.due_at);

@@ -89,7 +89,7 @@ impl Observer<'_> {
     }
 
     /// Returns whether the last runs are, in total, half an interval ahead of schedule. Hosts that
-    /// each start once, less than three quarters of an interval apart, cannot cause that. Pods with a new name
+    /// each start once, each within the pause of the last run, cannot cause that. Pods with a new name
     /// for each invocation can.
     fn runs_too_often(&self, start: &ScheduledStart) -> bool {
         let records = self.job.records.due_times();

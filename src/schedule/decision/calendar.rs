@@ -31,6 +31,11 @@ pub(crate) struct Calendar {
 }
 
 impl Calendar {
+    /// Returns the checksum of the time fields, by which the records name a crontab line.
+    pub(in crate::schedule) fn line_checksum(&self) -> u32 {
+        crc32fast::hash(self.fields().as_bytes())
+    }
+
     /// The error for fields such as `0 0 31 2 *`, which people write to switch a job off.
     pub(crate) const NEVER: &str = "this date never occurs";
 

@@ -45,7 +45,7 @@ pub(in crate::schedule) const MANUAL_RUN_COVERS: Duration = Duration::from_secs(
 #[non_exhaustive]
 pub(crate) enum Every {
     /// Once per interval. Intervals are not aligned, so each invocation is its own due time, and a
-    /// success covers the invocations of the next half to three quarters of an interval.
+    /// success covers the invocations of the next 55 to 75% of an interval.
     Interval(Duration),
     /// At the times of a cron expression.
     Calendar(Calendar),
@@ -434,10 +434,7 @@ impl ScheduledStart {
 
     /// Returns a checksum of the crontab fields, or 0 for an interval.
     fn line_checksum(&self) -> u32 {
-        match self.calendar() {
-            Some(calendar) => crc32fast::hash(calendar.fields().as_bytes()),
-            None => 0,
-        }
+        self.calendar().map_or(0, Calendar::line_checksum)
     }
 
     /// Returns the stored form of the due time.

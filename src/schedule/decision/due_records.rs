@@ -1,7 +1,8 @@
 //! Which of a job's records belong to the due time of an invocation.
 
-use super::due::ScheduledStart;
+use super::due::{ScheduledStart, distance};
 use super::job::ScheduledJob;
+use super::start::Trigger;
 use crate::lock::Token;
 use crate::records::journal::DueRecord;
 use crate::records::{JobRecords, Run, TriedDue};
@@ -83,6 +84,20 @@ impl ScheduledJob {
             return None;
         }
         start.is_covered_by(tried.stamp, self.now).then_some(tried)
+    }
+
+    /// Returns the runs without a success that count against an invocation's `--tries`.
+    pub(in crate::schedule) fn failed_tries(&self, start: &ScheduledStart) -> Option<TriedDue> {
+        let tried = self.records.last_tried_due()?;
+        // The stamp of an interval job's run in a terminal lasts only minutes, so that a trial does
+        // not cost the scheduler its run. But the scheduler itself may have the terminal.
+        let is_same_interval_in_terminal = start.trigger == Trigger::Terminal
+            && start.is_interval()
+            && tried.stamp.is_interval_based()
+            && distance(start.due_at, tried.stamp.at) < start.period() / 2;
+
+        let counts = is_same_interval_in_terminal || self.tries_for_due_time(start).is_some();
+        (counts && !tried.is_done).then_some(tried)
     }
 }
 

@@ -7,7 +7,7 @@ use super::due::{Every, ScheduledStart};
 use super::preference::is_name_of;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
-use crate::records::{JobRecords, ScheduleRow};
+use crate::records::{JobRecords, Moves, ScheduleRow};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The times of a scheduled job, and its last runs.
@@ -25,6 +25,7 @@ pub(crate) struct ScheduledJob {
     /// The longest recent success in the coverage, or in the history once that has been read.
     pub(in crate::schedule) longest_success: Option<Duration>,
     pub(crate) records: JobRecords,
+    pub(super) moves: Moves,
 }
 
 impl ScheduledJob {
@@ -47,6 +48,7 @@ impl ScheduledJob {
             has_run_too_long: false,
             longest_success: None,
             records,
+            moves: Moves::read(rows),
         }
     }
 

@@ -16,6 +16,7 @@
 //! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
 //! | `interval.rs` | how long a success counts for a job with an interval |
 //! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
+//! | `shared_runs.rs` | whether a run at the times from before or after a move counts for it |
 //! | `retirement.rs` | whether the job was retired after the invocation began |
 //! | `progress.rs` | whether a run is in progress, and takes its usual time |
 //! | `other_commands.rs` | whether a run without `--every` is the job's own |
@@ -41,6 +42,7 @@ pub(super) mod preference;
 pub(super) mod progress;
 mod repeats;
 mod retirement;
+pub(super) mod shared_runs;
 pub(super) mod skip_reason;
 pub(super) mod start;
 mod ttl;

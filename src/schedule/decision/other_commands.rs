@@ -7,13 +7,20 @@ use crate::records::JobIdentity;
 
 impl ScheduledJob {
     /// Returns whether a run without `--every` has the job's command, which is that of the last run
-    /// with `--every`, or else the declared one. If neither is known, any command may be the job's.
+    /// with `--every`, or one that has been declared since. If neither is known, any command may be the job's.
     pub(crate) fn is_own_command(&self, who: &Claimant) -> bool {
-        match (self.records.last_run(), self.records.declared_command()) {
-            (Some(run), _) => run.job.is_command_of(who),
-            (None, Some(declared)) => JobIdentity::id_of(who) == declared,
-            (None, None) => true,
+        let declared = self.records.declared_command();
+        let is_declared = declared == Some(JobIdentity::id_of(who));
+        match self.records.last_run() {
+            Some(run) => is_declared || run.job.is_command_of(who),
+            None => is_declared || declared.is_none(),
         }
+    }
+
+    /// Returns whether another command has been declared in place of this one.
+    pub(crate) fn is_replaced_command(&self, who: &Claimant) -> bool {
+        let declared = self.records.declared_command();
+        declared.is_some_and(|id| id != JobIdentity::id_of(who))
     }
 
     /// Returns whether an entry of the history is a run of another command that came after the job's

@@ -196,6 +196,13 @@ impl ScheduledJob {
         due + latest_start.min(self.period(due) / 2)
     }
 
+    /// Returns until when `--wait` allowed the run for the latest due time to begin, if that has passed.
+    pub(crate) fn passed_deadline(&self) -> Option<StoreTime> {
+        let wait = self.records.wait_limit()?;
+        let deadline = self.calendar.as_ref()?.last_at_or_before(self.now) + wait;
+        (deadline < self.now).then_some(deadline)
+    }
+
     /// Returns whether a host should have started the job again since `moment`.
     pub(crate) fn was_due_after(&self, moment: StoreTime) -> bool {
         // New times count only from the edit. If an hourly job fails at 02:01, and is changed to
@@ -239,14 +246,36 @@ impl ScheduledJob {
     }
 
     /// Returns whether the job is not overdue yet, and its user expects a later run to make up for
-    /// a failure.
+    /// each failure so far.
     pub(crate) fn may_recover_within_grace(&self) -> bool {
-        self.tolerates_failure(self.first_open_due_time()) && !self.is_overdue()
+        let first = self.first_open_due_time();
+        let last_tried = self.records.last_tried_due();
+        let last = last_tried.map_or(first, |tried| tried.stamp.at.taken_as_store_time());
+        !self.is_overdue() && self.tolerates_failures(first, last.min(self.now))
     }
 
-    /// Returns whether `--grace` is at least two periods, so that the next run can make up for a failure.
-    pub(in crate::schedule) fn tolerates_failure(&self, due: StoreTime) -> bool {
-        self.records.grace().is_some() && self.grace(due) >= self.period(due) * 2
+    /// Returns whether `--grace` is at least twice the gap after each due time from `first` to `last`,
+    /// so that the next run can make up for a failure.
+    pub(in crate::schedule) fn tolerates_failures(
+        &self,
+        first: StoreTime,
+        last: StoreTime,
+    ) -> bool {
+        let Some(grace) = self.records.grace() else {
+            return false;
+        };
+
+        let mut due = first;
+        loop {
+            let next = self.next_due(due);
+            if next.since(due) * 2 > grace {
+                return false;
+            }
+            if next > last || next <= due {
+                return true;
+            }
+            due = next;
+        }
     }
 
     pub(crate) fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
@@ -318,5 +347,26 @@ mod tests {
         assert!(is_within(2, 5));
         assert!(!is_within(2, 16));
         assert!(!is_within(3, 5), "that is another command");
+    }
+
+    #[test]
+    fn a_grace_hides_failures_only_while_it_is_twice_the_gap_after_each() {
+        let start = |minute| {
+            let mut start =
+                crate::schedule::fixtures::start_of_line("web-1", "0 0 * * *; 30 2 * * *", minute);
+            start.policy.grace = Some(1440 * MINUTE);
+            start
+        };
+        let mut key = crate::schedule::fixtures::TestKey::default();
+        key.run(&start(150), 0);
+
+        key.run(&start(1440), 1);
+        assert!(key.state(1441).job.may_recover_within_grace());
+        assert!(
+            key.state(1591).job.may_recover_within_grace(),
+            "02:30 has not failed yet"
+        );
+        key.run(&start(1591), 1);
+        assert!(!key.state(1592).job.may_recover_within_grace());
     }
 }

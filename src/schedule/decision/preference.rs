@@ -1,4 +1,5 @@
-//! `--prefer`: a host lets those that are preferred to it ask for the lock first.
+//! `--prefer`: a host lets those that are preferred to it ask for the lock first. Without the option,
+//! `hosts/order.rs` derives the preference from the hosts' names.
 //!
 //! The preference is only a delay, which a host skips if the job is done. So hosts need not agree on the
 //! list, and a dead preferred host only makes the job late.
@@ -14,8 +15,6 @@ const STEPS_MAX: usize = 3;
 /// What the list of preferred hosts means to a host that is not the first in it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Preference {
-    /// The first host, as the user has written it.
-    pub first_host: String,
     /// How many head starts this host waits for, and how many the last one does.
     steps: u32,
     last_step: u32,
@@ -26,19 +25,22 @@ impl Preference {
     /// because earlier versions accept any value of `DBLOCK_PREFER`.
     pub(crate) fn for_host(list: &str, host: &str) -> Option<Self> {
         let names: Vec<_> = Self::names(list).collect();
-        let first_host = *names.first()?;
         let hosts_ahead = names
             .iter()
             .position(|name| is_name_of(name, host))
             .unwrap_or(names.len());
+        Self::behind(hosts_ahead, names.len())
+    }
+
+    /// `most_hosts_ahead` is how many hosts the last one waits for.
+    pub(in crate::schedule) fn behind(hosts_ahead: usize, most_hosts_ahead: usize) -> Option<Self> {
         if hosts_ahead == 0 {
             return None;
         }
 
         Some(Self {
-            first_host: first_host.to_owned(),
             steps: delay_step_count(hosts_ahead),
-            last_step: delay_step_count(names.len()),
+            last_step: delay_step_count(most_hosts_ahead),
         })
     }
 

@@ -85,6 +85,9 @@ impl ScheduledJob {
             return if is_own { None } else { Some(run.host.clone()) };
         }
 
+        if let Some(run) = self.shared_run(start) {
+            return Some(run.host);
+        }
         if self.records.was_begun_ahead_of_time(start.due_at) {
             return Some(UNKNOWN_HOST.to_owned());
         }
@@ -116,7 +119,9 @@ impl ScheduledJob {
         let run = self.records.at_most_once_runs().last()?;
         let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
         let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
-        if !start.matches_stamp(run.stamp) || self.has_recorded_success(&start) {
+        let is_for_due_time = start.matches_stamp(run.stamp)
+            || (self.shared_run(&start).is_some() && self.shared_success(&start).is_none());
+        if !is_for_due_time || self.has_recorded_success(&start) {
             return None;
         }
         Some(&run.host)

@@ -150,6 +150,7 @@ impl ScheduledJob {
                 None => return None,
             }
         } else if self.has_recorded_success(start)
+            || self.shared_success(start).is_some()
             || done_row.is_some_and(|row| self.is_done_row_of_due_time(row, start))
         {
             (to_next_due, to_next_due)
@@ -193,15 +194,12 @@ impl ScheduledJob {
         start: &ScheduledStart,
         rows: &[Holder],
     ) -> Option<SkipReason> {
-        if start.trigger.is_manual() {
+        if start.trigger.is_exempt_from_tries() {
             return None;
         }
         let tries = start.policy.tries?;
 
-        let failures = match self.tries_for_due_time(start) {
-            Some(tried) if !tried.is_done => tried.failures,
-            _ => 0,
-        };
+        let failures = self.failed_tries(start).map_or(0, |tried| tried.failures);
 
         // A run without a result was interrupted, unless it still has its lease.
         let mut interruptions = self.runs_without_result(start);
@@ -295,8 +293,8 @@ mod tests {
     fn a_start_that_outlasts_the_done_row_is_judged_by_when_it_arrived() {
         for (trigger, started_at, is_covered) in [
             (Trigger::Scheduler, 20, true),
-            (Trigger::Scheduler, 44, true),
-            (Trigger::Scheduler, 45, false),
+            (Trigger::Scheduler, 32, true),
+            (Trigger::Scheduler, 33, false),
             (Trigger::Terminal, 4, true),
             (Trigger::Terminal, 20, false),
         ] {
@@ -342,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_use_up_the_tries_of_the_scheduler_but_not_of_a_person() {
+    fn only_trigger_manual_lifts_the_limit_of_tries() {
         let mut key = TestKey::default();
         let mut start = with_tries(hourly(60), 2);
         key.run(&start, 3);
@@ -353,7 +351,37 @@ mod tests {
             Some(SkipReason::OutOfTries(2))
         );
         start.trigger = Trigger::Terminal;
+        assert!(key.arrive(&start).skip_reason.is_some());
+        start.trigger = Trigger::Forced;
         assert_eq!(key.arrive(&start).skip_reason, None);
+    }
+
+    #[test]
+    fn failures_in_a_terminal_use_up_the_tries() {
+        for start_at in [hourly, interval] {
+            let in_terminal = |minute| {
+                let mut start = with_tries(start_at(minute), 2);
+                start.trigger = Trigger::Terminal;
+                start
+            };
+            let mut key = TestKey::default();
+            key.run(&in_terminal(60), 3);
+            key.run(&in_terminal(70), 3);
+            assert_eq!(
+                key.arrive(&in_terminal(80)).skip_reason,
+                Some(SkipReason::OutOfTries(2))
+            );
+            assert_eq!(key.arrive(&in_terminal(120)).skip_reason, None);
+        }
+    }
+
+    #[test]
+    fn a_failed_trial_of_an_interval_job_does_not_cost_the_scheduler_its_try() {
+        let mut key = TestKey::default();
+        let mut trial = with_tries(interval(60), 1);
+        trial.trigger = Trigger::Terminal;
+        key.run(&trial, 3);
+        assert_eq!(key.arrive(&with_tries(interval(70), 1)).skip_reason, None);
     }
 
     #[test]

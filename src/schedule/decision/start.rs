@@ -24,6 +24,11 @@ impl Trigger {
     pub(crate) fn is_manual(self) -> bool {
         matches!(self, Self::Terminal | Self::Forced)
     }
+
+    /// A terminal is not enough, because `docker exec -t` and `ssh -t` give one to each host's cron.
+    pub(in crate::schedule) fn is_exempt_from_tries(self) -> bool {
+        self == Self::Forced
+    }
 }
 
 /// The options that limit when and how often a job runs for one due time.
@@ -37,7 +42,9 @@ pub(crate) struct RunPolicy {
     pub latest_start: Option<Duration>,
     /// The value of `--grace`.
     pub grace: Option<Duration>,
-    /// `None` unless `--prefer` puts another host before this one.
+    /// Whether the user has given no preference, not even an empty one. The first check-in then sets `preference`.
+    pub orders_hosts_by_name: bool,
+    /// `None` unless another host goes before this one.
     pub preference: Option<Preference>,
     /// The first name in `--prefer`.
     pub preferred_host: Option<String>,

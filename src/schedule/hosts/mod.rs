@@ -1,12 +1,14 @@
-//! The hosts that start a job. None of this affects whether the job runs.
+//! The hosts that start a job. None of this affects whether the job runs, only where.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `sighting.rs` | what a start writes into the roster, and whose place it may take |
 //! | `presence.rs` | whether a host or one of its schedules is still in use |
+//! | `order.rs` | which hosts go first, if the user has no preference |
 //! | `findings.rs` | a stale crontab, two users, and a job that has lost its standbys |
 
 mod findings;
+mod order;
 mod presence;
 mod sighting;
 #[cfg(test)]

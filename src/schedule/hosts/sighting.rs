@@ -44,7 +44,7 @@ impl Sighting {
         let machine = identity.origin.map_or(0, |origin| origin.machine);
 
         let entry = RosterEntry {
-            host: shortened(&identity.host, HOST_MAX),
+            host: stored_host_name(start),
             user: shortened(&identity.user, USER_MAX),
             machine: u16::try_from(machine >> 16).unwrap_or_default(),
             version: VERSION,
@@ -73,6 +73,10 @@ impl Sighting {
             roster.write(rows, now);
         }
     }
+}
+
+pub(super) fn stored_host_name(start: &ScheduledStart) -> String {
+    shortened(&start.identity.host, HOST_MAX)
 }
 
 impl ScheduleState {

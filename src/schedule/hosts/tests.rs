@@ -363,3 +363,49 @@ fn a_roster_that_the_last_release_has_left_behind_is_discarded() {
     assert_eq!(Vec::from_iter(fleet.hosts()), ["web-1"]);
     fleet.assert_reported(&[]);
 }
+
+impl Fleet {
+    /// Returns how many seconds each host would wait for the others at 02:00 on that day.
+    fn delays<const N: usize>(&mut self, day: u32, hosts: [&str; N]) -> [u64; N] {
+        hosts.map(|host| {
+            let mut start = start_of_line(host, "0 2 * * *", day * DAY + 2 * HOUR);
+            start.identity.host = host.into();
+            start.policy.orders_hosts_by_name = true;
+            let start = self.key.arrive(&start).start;
+            start.delay_for_preferred_hosts().as_secs()
+        })
+    }
+}
+
+#[test]
+fn from_the_second_night_on_hosts_go_in_the_order_of_their_names() {
+    let hosts = ["web-3", "WEB-2.example", "web-1"];
+    assert_eq!(Fleet::default().delays(1, hosts), [0, 0, 0]);
+    assert_eq!(Fleet::after_nights(1, &hosts).delays(2, hosts), [20, 10, 0]);
+}
+
+#[test]
+fn a_new_host_takes_its_place_among_those_that_have_come_back() {
+    let mut fleet = Fleet::after_nights(2, &["web-2", "root@web-2", "web-4"]);
+    assert_eq!(fleet.delays(3, ["web-1", "web-3", "web-5"]), [0, 10, 20]);
+}
+
+#[test]
+fn nobody_waits_for_a_missing_host() {
+    let mut fleet = Fleet::after_nights(2, &THREE);
+    for (day, delays) in [(3, [10, 20]), (4, [10, 20]), (5, [0, 10])] {
+        assert_eq!(fleet.delays(day, ["web-2", "web-3"]), delays, "{day}");
+        fleet.night(day, 2, &["web-2", "web-3"]);
+    }
+}
+
+#[test]
+fn pods_wait_for_nobody_even_when_they_are_restarted() {
+    let mut fleet = Fleet::default();
+    for day in 1..9 {
+        let pod = format!("pod-{day}");
+        assert_eq!(fleet.delays(day, [&pod]), [0]);
+        fleet.night(day, 2, &[&pod]);
+        assert_eq!(fleet.delays(day, [&pod]), [0]);
+    }
+}

@@ -50,6 +50,41 @@ fn timing_slow_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
 }
 
 #[test]
+fn timing_without_a_preference_jobs_run_on_the_first_host_by_name() {
+    if !may_name_hosts() {
+        return;
+    }
+
+    let fleet = Fleet::embedded();
+    let start = |day: u32, host, options: &str| {
+        let options = format!("--key $K {NIGHTLY} {options}");
+        start(fleet.at(&format!("01-0{day} 02:00")), host, "", &options)
+    };
+    start(4, "web-2", "").wait().code(0).stdout("web-2\n");
+    start(4, "web-1", "").wait().code(0).stdout("");
+
+    let second = start(5, "web-2", "-v");
+    wait::until("the wait", || {
+        wait::check(second.facts().contains("go first"), second.facts())
+    });
+    start(5, "web-1", "").wait().code(0).stdout("web-1\n");
+    second.wait().code(0).stdout("");
+
+    // The first host is down.
+    start(6, "web-2", "")
+        .wait()
+        .code(0)
+        .quiet()
+        .stdout("web-2\n");
+    assert_eq!(fleet.alerts(), [""; 0]);
+    assert!(!fleet.dblock("status $K").text().contains("preferred"));
+
+    let at_once = Duration::from_secs(9);
+    let unordered = start(7, "web-2", "--prefer ''").wait_within(at_once);
+    unordered.code(0).stdout("web-2\n");
+}
+
+#[test]
 fn a_preference_delays_neither_a_person_nor_a_job_without_a_schedule() {
     if !may_name_hosts() {
         return;

@@ -159,10 +159,16 @@ beside_older_format!(
     services::the_record_of_a_service_stays
 );
 
+beside_older_format!(
+    beside_926e7d4b,
+    "926e7d4b",
+    services::the_record_of_a_service_stays
+);
+
 /// The latest release.
-mod beside_a47116f2 {
+mod beside_d75dfe04 {
     beside_format!(
-        "a47116f2",
+        "d75dfe04",
         cross::a_waiter_is_served,
         cross::a_job_is_stopped_by_force,
         cross::a_script_is_stopped_by_force,
@@ -174,6 +180,7 @@ mod beside_a47116f2 {
         services::the_record_of_a_service_stays,
         services::a_waiter_for_one_slot_does_not_hold_up_another,
         state::two_jobs_under_one_key_are_noticed,
+        state::an_old_host_keeps_the_record_of_a_move,
         state::a_retired_job_stays_recovered,
         state::a_resolved_job_stays_recovered,
         state::a_leftover_test_lease_causes_no_exchange_of_alerts,
@@ -184,7 +191,7 @@ mod beside_a47116f2 {
         upgrade::init_needs_no_more_rights
     );
     on_stores!(
-        "a47116f2",
+        "d75dfe04",
         [row_lock: RowLock, postgres_session_lock: SessionLock],
         [
             cross::a_waiter_is_served,
@@ -200,11 +207,11 @@ mod beside_a47116f2 {
         ]
     );
     decade!(
-        "a47116f2",
+        "d75dfe04",
         a_new_store_is_still_trimmed,
         [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
     );
-    checks!("a47116f2", [
+    checks!("d75dfe04", [
         corpus: corpus::every_difference_is_listed,
         options: options::every_option_is_still_accepted,
         short_runs_of_a_service: services::short_runs_that_end_cleanly_begin_no_incident

@@ -1,10 +1,12 @@
 //! The state that hosts share from 0.2.1 on: marks, the journal and the ledger of alerts.
 
+use jiff::Timestamp;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
-use super::hosts::{Host, Pairing};
+use super::hosts::{Host, Pairing, Store};
 use super::stored::hand_over;
 use crate::support::fleet::due_half_a_day_ago;
+use crate::support::host_names::{may_name_hosts, on_host};
 use crate::support::wait;
 
 const SYNC: &str = "0 2 * * * /srv/shop/bin/sync\n";
@@ -57,6 +59,40 @@ pub(super) fn a_declared_job_is_known_to_be_gone(pairing: Pairing) {
         let printed = shorter.stderr_text();
         assert!(printed.contains("\"report-"), "{shorter:?}");
         assert!(!printed.contains("\"sync-"), "{shorter:?}");
+    });
+}
+
+/// The host with the old crontab is the one that has not been upgraded.
+pub(super) fn an_old_host_keeps_the_record_of_a_move(pairing: Pairing) {
+    if !may_name_hosts() {
+        return;
+    }
+
+    let hour = Timestamp::now().as_second() / 3600;
+    let every = |hours_ago| format!("0 {} * * *", (hour - hours_ago) % 24);
+    let options = |hours_ago| {
+        let every = every(hours_ago);
+        format!("-k k --every 'CRON_TZ=UTC {every}' --at-most-once -- echo ran")
+    };
+    pairing.old_then_new(|old, new| {
+        // Without a log on disk, Redis refuses the option.
+        if matches!(new.store, Store::Redis | Store::RedisQuorum) {
+            return;
+        }
+        for hours_ago in [5, 3] {
+            let entry = format!("{} dblock run {}\n", every(hours_ago), options(hours_ago));
+            let call = new.call("crontab --declare --format user");
+            call.env("TZ", "UTC").stdin(&entry).run().code(0);
+        }
+
+        let start = |host: &Host, name, hours_ago| {
+            let line = format!("{} \"$0\" run {}", on_host(name), options(hours_ago));
+            host.shell(&line).run().code(0)
+        };
+        start(old, "web-2", 5).stdout("ran\n");
+        old.ok("gc");
+        start(new, "web-1", 3).stdout("");
+        old.ok("status --check");
     });
 }
 

@@ -1,0 +1,74 @@
+//! The crontab lines that declarations have replaced. Under `--at-most-once`, they share their runs
+//! with the declared line.
+//!
+//! This has a slot of its own, because a host with an old crontab often has an old dblock too, and
+//! that would drop a new field from the records which it writes.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec;
+use super::journal::keep_last;
+use crate::lock::rules::Rows;
+use crate::lock::{MOVES_SLOT, Now};
+use crate::system::moment::StoreTime;
+
+/// The most entries in each list of [`Moves`].
+const LINES_MAX: usize = 8;
+
+/// Lines are named by the checksum of their time fields, as in a [`Stamp`](super::Stamp).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Moves {
+    /// The lines of the last declaration.
+    pub(super) declared: Vec<u32>,
+    /// Each former line and when it was replaced, the oldest first.
+    pub(super) replaced: Vec<(u32, StoreTime)>,
+}
+
+impl Moves {
+    pub(crate) fn read(rows: &Rows) -> Self {
+        codec::read_beside_schedule(rows, MOVES_SLOT)
+    }
+
+    pub(crate) fn write(self, rows: &mut Rows, now: Now) {
+        codec::update_beside_schedule(rows, MOVES_SLOT, &self, now);
+    }
+
+    /// Records that `lines` are declared for a job that has the line `stored`. That need not be a
+    /// line which was declared before, because each run stores its own.
+    pub(crate) fn declare(&mut self, lines: Vec<u32>, stored: u32, now: StoreTime) {
+        for former in std::mem::take(&mut self.declared)
+            .into_iter()
+            .chain([stored])
+        {
+            if self.replaced_at(former).is_none() {
+                self.replaced.push((former, now));
+            }
+        }
+        self.replaced.retain(|(former, _)| !lines.contains(former));
+        keep_last(&mut self.replaced, LINES_MAX);
+
+        // A job that has never moved needs no row.
+        if !self.replaced.is_empty() {
+            self.declared = lines;
+            keep_last(&mut self.declared, LINES_MAX);
+        }
+    }
+
+    /// Returns since when two different lines have shared their runs, if they do.
+    pub(crate) fn shared_since(&self, lines: [u32; 2]) -> Option<StoreTime> {
+        let is_known = |line| self.declared.contains(&line) || self.replaced_at(line).is_some();
+        if lines[0] == lines[1] || !lines.into_iter().all(is_known) {
+            return None;
+        }
+        lines
+            .into_iter()
+            .filter_map(|line| self.replaced_at(line))
+            .min()
+    }
+
+    fn replaced_at(&self, line: u32) -> Option<StoreTime> {
+        let (_, at) = self.replaced.iter().find(|(former, _)| *former == line)?;
+        Some(*at)
+    }
+}

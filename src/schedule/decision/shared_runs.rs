@@ -1,0 +1,71 @@
+//! Under `--at-most-once`, a job's declared times and those that they have replaced share one run. So a
+//! host with an old crontab does not make the job run twice.
+//!
+//! Whichever time comes first gets the run. The old times are not refused outright, because after a
+//! rollback they are the only ones left.
+
+use super::due::{ScheduledStart, distance};
+use super::job::ScheduledJob;
+use crate::records::Stamp;
+
+/// A run at the job's old times that counts for its new ones, or the other way round.
+#[derive(Clone, Debug)]
+pub(in crate::schedule) struct SharedRun {
+    pub stamp: Stamp,
+    pub host: String,
+}
+
+impl ScheduledJob {
+    /// Returns the run that another host has begun for this invocation's due time, under the other line.
+    /// One host that has both lines means to run the job twice.
+    pub(in crate::schedule) fn shared_run(&self, start: &ScheduledStart) -> Option<SharedRun> {
+        let own = start.stamp();
+        let recorded = self
+            .records
+            .at_most_once_runs()
+            .iter()
+            .map(|run| SharedRun {
+                stamp: run.stamp,
+                host: run.host.clone(),
+            });
+        // The old line may lack the option.
+        let last = self.last_begun_run().filter(|_| start.policy.at_most_once);
+
+        recorded
+            .chain(last)
+            .rfind(|run| run.host != start.host() && self.is_shared_with(run.stamp, own))
+    }
+
+    /// Like [`Self::shared_run`], if that run has succeeded.
+    pub(in crate::schedule) fn shared_success(&self, start: &ScheduledStart) -> Option<SharedRun> {
+        let run = self.shared_run(start)?;
+        let mut due_times = self.records.due_times().iter();
+        let is_done = due_times.any(|record| record.stamp == run.stamp && record.is_done());
+        (is_done && self.records.resolution.is_none()).then_some(run)
+    }
+
+    fn last_begun_run(&self) -> Option<SharedRun> {
+        let run = self.records.last_run().filter(|run| run.had_job)?;
+        let mut due_times = self.records.due_times().iter();
+        let record = due_times.rfind(|record| record.stamp.at == run.due)?;
+        Some(SharedRun {
+            stamp: record.stamp,
+            host: run.job.host,
+        })
+    }
+
+    fn is_shared_with(&self, run: Stamp, own: Stamp) -> bool {
+        let Some(since) = self.moves.shared_since([run.line, own.line]) else {
+            return false;
+        };
+
+        // A late run may have begun after a declaration that its due time precedes.
+        let mut due_times = self.records.due_times().iter();
+        let record = due_times.rfind(|record| record.stamp == run);
+        let began = record.map_or(run.at, |record| record.first_started_at());
+
+        // The shorter period counts, or a daily run would cost an hourly line twelve of its own.
+        let half_period = run.until.since(run.at).min(own.until.since(own.at));
+        began.taken_as_store_time() >= since && distance(run.at, own.at) <= half_period
+    }
+}

@@ -1,0 +1,210 @@
+//! A job under `--at-most-once` is moved, and some host keeps its old crontab. Times are minutes.
+
+use super::fixtures::{TestKey, key_name, lease, now, start_of_line};
+use super::{DeclaredJob, Declarer, Every, SkipReason, Stage, declare};
+use crate::lock::Token;
+
+const HOUR: u32 = 60;
+const DAY: u32 = 24 * HOUR;
+
+struct Invoices {
+    key: TestKey,
+    runs: u64,
+    day: u32,
+    /// The hosts whose lines have `--at-most-once`.
+    strict_hosts: &'static str,
+    status: u8,
+}
+
+fn daily_at(hour: u32) -> String {
+    format!("0 {hour} * * *")
+}
+
+impl Invoices {
+    /// Returns a job that has run at 06:00, and was then declared for another hour.
+    fn moved_to(hour: u32) -> Self {
+        let mut job = Self {
+            key: TestKey::default(),
+            runs: 0,
+            day: 0,
+            strict_hosts: "a b c",
+            status: 0,
+        };
+        job.declare(&[6], 23 * HOUR);
+        assert_eq!(job.next_day("6/a 6/b"), "6/a");
+        job.declare(&[hour], 20 * HOUR);
+        job
+    }
+
+    fn declare(&mut self, hours: &[u32], minute: u32) {
+        let entry = |hour: &u32| DeclaredJob {
+            every: start_of_line("a", &daily_at(*hour), 0).every,
+            in_other_zones: Vec::new(),
+            names_zone: false,
+            grace: None,
+            latest_start: None,
+            command: None,
+        };
+        self.declare_entries(&hours.iter().map(entry).collect::<Vec<_>>(), minute);
+    }
+
+    fn declare_entries(&mut self, entries: &[DeclaredJob], minute: u32) {
+        let declarer = Declarer::new("", "root", "a".into());
+        let now = now(self.day * DAY + minute);
+        declare(&mut self.key.rows, &key_name(), entries, &declarer, now);
+    }
+
+    fn start(&mut self, host: &str, fields: &str, minute: u32) -> Option<SkipReason> {
+        let minute = self.day * DAY + minute;
+        let mut start = start_of_line(host, fields, minute);
+        start.policy.at_most_once = self.strict_hosts.contains(host);
+        start.identity.id += i64::from(host.as_bytes()[0]);
+
+        let answer = self.key.arrive(&start);
+        if answer.skip_reason.is_some() {
+            return answer.skip_reason;
+        }
+        self.runs += 1;
+        let granted = Stage::Granted(Token(self.runs));
+        let start = self.key.check_in(&answer.start, granted, minute).start;
+        self.key
+            .check_out(&lease(self.runs, 0), self.status, &start, minute);
+        None
+    }
+
+    /// Plays starts such as `6/a`, for 06:00 on the host `a`. Returns those that have run the job.
+    fn next_day(&mut self, starts: &str) -> String {
+        self.day += 1;
+        self.today(starts)
+    }
+
+    fn today(&mut self, starts: &str) -> String {
+        let runs = starts.split(' ').filter(|start| {
+            let (hour, host) = start.split_once('/').expect(start);
+            let hour = hour.parse().expect(hour);
+            self.start(host, &daily_at(hour), hour * HOUR).is_none()
+        });
+        runs.collect::<Vec<_>>().join(" ")
+    }
+
+    fn is_overdue_at(&self, minute: u32) -> bool {
+        self.key.state(self.day * DAY + minute).job.is_overdue()
+    }
+}
+
+#[test]
+fn the_earlier_of_the_old_and_the_new_time_gets_the_run() {
+    for (hour, starts, run) in [
+        (9, "6/b 9/a 9/c", "6/b"),
+        (3, "3/a 3/c 6/b", "3/a"),
+        (18, "6/b 18/a", "6/b"),
+    ] {
+        let mut job = Invoices::moved_to(hour);
+        for _ in 0..10 {
+            assert_eq!(job.next_day(starts), run);
+            assert!(!job.is_overdue_at(23 * HOUR));
+        }
+        assert_eq!(job.key.state(job.day * DAY).job.records.last_gap(), None);
+    }
+}
+
+#[test]
+fn one_of_the_two_lines_may_lack_the_option() {
+    for strict_hosts in ["a", "b"] {
+        let mut job = Invoices::moved_to(9);
+        job.strict_hosts = strict_hosts;
+        assert_eq!(job.next_day("6/b 9/a"), "6/b");
+    }
+}
+
+#[test]
+fn a_job_without_the_option_runs_at_both_times() {
+    let mut job = Invoices::moved_to(9);
+    job.strict_hosts = "";
+    assert_eq!(job.next_day("6/b 9/a"), "6/b 9/a");
+}
+
+#[test]
+fn a_failure_at_the_old_time_is_not_repeated_at_the_new_one() {
+    let mut job = Invoices::moved_to(9);
+    job.status = 1;
+    job.next_day("6/b");
+    assert_eq!(
+        job.start("a", &daily_at(9), 9 * HOUR),
+        Some(SkipReason::AlreadyStarted { host: "b".into() })
+    );
+    assert!(job.is_overdue_at(11 * HOUR));
+}
+
+#[test]
+fn nobody_is_paged_on_the_day_when_either_host_is_gone() {
+    for (hour, starts) in [(9, ["6/b", "9/a"]), (3, ["3/a", "6/b"])] {
+        for remaining in starts {
+            let mut job = Invoices::moved_to(hour);
+            job.next_day(&starts.join(" "));
+            job.next_day(&starts.join(" "));
+
+            job.day += 1;
+            let (due, _) = remaining.split_once('/').expect("a start");
+            assert!(!job.is_overdue_at(due.parse::<u32>().expect("an hour") * HOUR));
+            assert_eq!(job.today(remaining), remaining);
+            assert!(!job.is_overdue_at(23 * HOUR));
+        }
+    }
+}
+
+#[test]
+fn a_rollback_loses_no_run() {
+    let mut job = Invoices::moved_to(9);
+    for starts in ["9/a", "6/b", "6/c", "9/a"] {
+        assert_eq!(job.next_day(starts), starts);
+    }
+}
+
+#[test]
+fn declaring_the_new_time_again_changes_nothing() {
+    let mut job = Invoices::moved_to(9);
+    job.next_day("6/b");
+    job.declare(&[9], 7 * HOUR);
+    assert_eq!(job.today("9/a"), "");
+}
+
+#[test]
+fn a_host_may_be_two_moves_behind() {
+    let mut job = Invoices::moved_to(8);
+    job.next_day("8/a");
+    job.declare(&[10], 20 * HOUR);
+    assert_eq!(job.next_day("6/b 8/c 10/a"), "6/b");
+}
+
+#[test]
+fn a_run_from_before_the_declaration_is_not_shared() {
+    let mut job = Invoices::moved_to(6);
+    job.next_day("6/b");
+    job.declare(&[9], 7 * HOUR);
+    assert_eq!(job.today("9/a"), "9/a");
+}
+
+#[test]
+fn two_entries_of_one_crontab_do_not_replace_each_other() {
+    let mut job = Invoices::moved_to(9);
+    assert_eq!(job.next_day("6/a 9/a"), "6/a 9/a");
+    job.declare(&[6, 9], 20 * HOUR);
+    assert_eq!(job.next_day("6/a 9/b"), "6/a 9/b");
+}
+
+#[test]
+fn an_old_daily_line_costs_an_hourly_job_at_most_one_run() {
+    let mut job = Invoices::moved_to(6);
+    let hourly = DeclaredJob {
+        every: Every::Calendar("CRON_TZ=UTC 45 * * * *".parse().expect("a calendar")),
+        in_other_zones: Vec::new(),
+        names_zone: false,
+        grace: None,
+        latest_start: None,
+        command: None,
+    };
+    job.declare_entries(&[hourly], 21 * HOUR);
+    job.next_day("6/b");
+    assert_eq!(job.start("a", "45 * * * *", 6 * HOUR + 45), None);
+}
