@@ -19,12 +19,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - runner: ubuntu-24.04
-            command: ${{ inputs.long && 'tests/long' || '.ci/run' }}
-          # The lints need to run only once, and tests/matrix starts MySQL only on x86-64.
-          - runner: ubuntu-24.04-arm
-            command: ${{ inputs.long && 'tests/run --long' || 'tests/run && tests/run --merge' }}
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        part: ${{ fromJSON(inputs.long && '["long"]' || '["lints", "tests", "compat"]') }}
+        # These need to run only once.
+        exclude:
+          - { runner: ubuntu-24.04-arm, part: lints }
+          - { runner: ubuntu-24.04-arm, part: compat }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     # The tests take their servers from Debian. As the runner's own user, they would skip
@@ -47,11 +47,21 @@ jobs:
             /usr/local/cargo/registry
             target/debug
             target/cargo-deny
-          key: ${{ inputs.long && 'long' || 'merge' }}-${{ runner.arch }}-${{ hashFiles('Cargo.*', '.ci/deny', '.github/workflows/test.yml') }}
+          key: ${{ matrix.part }}-${{ runner.arch }}-${{ hashFiles('Cargo.*', '.ci/deny', '.github/workflows/test.yml') }}
+      - if: matrix.part == 'compat'
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          # The latest release's program, which is named after its commit.
+          path: target/compat/????????
+          key: release-${{ runner.arch }}-${{ hashFiles('tests/integration/compat/releases.txt', 'tests/compat') }}
       - run: |
           # The workspace belongs to the runner's user, not to root.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
           apt-get install -y --no-install-recommends iproute2 nodejs procps python3
           rustup component add clippy rustfmt
-      - run: ${{ matrix.command }}
+      - if: matrix.part != 'long'
+        run: .ci/run ${{ matrix.part }}
+      # tests/matrix, which tests/long calls, starts MySQL only on x86-64.
+      - if: matrix.part == 'long'
+        run: ${{ runner.arch == 'X64' && 'tests/long' || 'tests/run --long' }}
