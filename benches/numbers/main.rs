@@ -20,6 +20,7 @@
 mod commands;
 mod daily;
 mod exchanges;
+mod instructions;
 mod kill;
 mod memory;
 mod queue;
@@ -49,6 +50,7 @@ type Group = (&'static str, fn(&mut Report));
 
 const GROUPS: &[Group] = &[
     ("stores", stores::measure),
+    ("instructions", instructions::measure),
     ("queue", queue::measure),
     ("memory", memory::measure),
     ("kill", kill::measure),

@@ -16,7 +16,7 @@ use crate::support::server::Server;
 use crate::support::wait;
 use crate::support::zookeeper::ZooKeeper;
 use crate::turns::Turns;
-use crate::ways::{Way, advisory_lock, dblock, dblock_at, etcdctl, get_lock};
+use crate::ways::{Way, advisory_lock, dblock, dblock_at, etcdctl, flock, get_lock};
 
 const WAITERS: usize = 100;
 const ROUNDS: usize = 3;
@@ -34,7 +34,11 @@ pub(crate) fn measure(report: &mut Report) {
     let zookeeper = ZooKeeper::start();
     let other = env::var_os("DBLOCK_BENCH_OTHER");
 
+    let lock = files.path().join("lock");
+    let lock_file = format!("sqlite:{}", files.path().join("locks.db").display());
+
     for (store, url, baseline) in [
+        ("embedded store", lock_file, Some(flock(&lock))),
         ("MariaDB", mariadb.url(), Some(get_lock(&mariadb))),
         ("PostgreSQL", postgres.url(), Some(advisory_lock(&postgres))),
         ("etcd", etcd.url(), Some(etcdctl(etcd.port()))),
@@ -61,7 +65,7 @@ pub(crate) fn measure(report: &mut Report) {
         let times = Vec::from_iter(each.map(|(way, taken)| format!("{}: {taken}", way.name)));
         if has_baseline {
             let ratio = taken[0].median() / taken[ways.len() - 1].median();
-            report.row(&name, Goal::Times(2.0), &times.join("; "), ratio);
+            report.row(&name, Goal::Times(1.2), &times.join("; "), ratio);
         } else {
             report.note(&name, &times.join("; "));
         }

@@ -19,8 +19,7 @@ use crate::ways::{Way, advisory_lock, dblock, etcdctl, flock, get_lock, redis_cl
 /// How long a program gets to start waiting, because not every tool reports that.
 const WAITS: Duration = Duration::from_millis(300);
 
-/// Faster than the baseline.
-const AHEAD: Goal = Goal::Times(1.0);
+const HALF: Goal = Goal::Times(0.5);
 
 /// A run with a job that does nothing, and the time from job to job.
 pub(crate) fn measure(report: &mut Report) {
@@ -40,23 +39,20 @@ pub(crate) fn measure(report: &mut Report) {
 
     for (goal, ways) in [
         (
-            Goal::Times(3.0),
+            Goal::Times(2.0),
             [dblock("embedded store", file), flock(&lock)],
         ),
+        (HALF, [dblock("MariaDB", mariadb.url()), get_lock(&mariadb)]),
         (
-            AHEAD,
-            [dblock("MariaDB", mariadb.url()), get_lock(&mariadb)],
-        ),
-        (
-            AHEAD,
+            Goal::Times(0.67),
             [
                 dblock("PostgreSQL", postgres.url()),
                 advisory_lock(&postgres),
             ],
         ),
-        (AHEAD, [dblock("etcd", etcd.url()), etcdctl(etcd.port())]),
+        (HALF, [dblock("etcd", etcd.url()), etcdctl(etcd.port())]),
         (
-            AHEAD,
+            HALF,
             [dblock("Redis", redis[0].url(0)), redis_cli(redis[0].port())],
         ),
     ] {

@@ -363,7 +363,8 @@ fn whichever_file_has_the_password_is_the_one_whose_mode_is_checked() {
 fn the_choice_of_a_store_has_no_password() {
     let choice = Home::new()
         .sources("mysql://jobs:s3cret@db.a.test/ops", &[])
-        .describe_store_choice();
+        .store_choice()
+        .to_string();
     assert!(
         choice.contains("db.a.test") && !choice.contains("s3cret"),
         "{choice}"

@@ -44,6 +44,7 @@ mod secret;
 mod settings;
 mod sourced;
 mod sources;
+mod store_choice;
 mod withheld_url;
 
 pub(crate) use caller::{
@@ -64,3 +65,4 @@ pub(crate) use secret::hide_passwords_of_process;
 pub(crate) use settings::{Settings, credential_variables};
 pub use sourced::ConfigError;
 pub(crate) use sources::{NO_STORE, Sources, no_store_error, settings};
+pub(crate) use store_choice::StoreChoice;

@@ -14,9 +14,9 @@ use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{Settings, history_keep};
 use super::sourced::{ConfigError, Sourced, invalid_value, not_utf8};
+use super::store_choice::StoreChoice;
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
-use crate::masking::without_passwords;
 use crate::problem::{Problem, problem};
 use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand, RefusalAdvice};
 use crate::system::files::{expand_home, is_stream, read_string};
@@ -157,22 +157,20 @@ impl Sources {
             || (skips_configured_file && !is_set("DBLOCK_PASSWORD_FILE"))
     }
 
-    /// Describes how the command line and the environment choose a store. It reads no file, and has
-    /// no password.
-    pub(crate) fn describe_store_choice(&self) -> String {
+    /// Returns how the command line and the environment choose a store. It reads no file.
+    pub(crate) fn store_choice(&self) -> StoreChoice {
         let args = &self.args;
-        let url = args
-            .url
-            .as_deref()
-            .or(self.environment.get("DBLOCK_URL"))
-            .unwrap_or_default();
+        let url = args.url.as_deref().or(self.environment.get("DBLOCK_URL"));
         let config = match &args.config {
-            Some(path) => path.as_os_str(),
-            None => self.environment.get("DBLOCK_CONFIG").unwrap_or_default(),
+            Some(path) => Some(path.as_os_str()),
+            None => self.environment.get("DBLOCK_CONFIG"),
         };
 
-        let masked_url = without_passwords(&url.to_string_lossy());
-        format!("{} {masked_url} {}", args.local, config.display())
+        StoreChoice {
+            is_local: args.local,
+            url: url.unwrap_or_default().to_owned(),
+            config: config.unwrap_or_default().to_owned(),
+        }
     }
 
     /// Merges all sources. Returns `None` if none of them names a store.

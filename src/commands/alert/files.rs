@@ -27,7 +27,7 @@ impl OutageMark {
         if let Some(store) = store {
             subjects.push(store.identity());
         }
-        subjects.push(sources.describe_store_choice());
+        subjects.push(sources.store_choice().to_string());
 
         Self(StateFile::new(
             recipient.key.as_str(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::state_file::StateFile;
 use crate::commands::session::Session;
-use crate::config;
+use crate::config::{self, StoreChoice};
 use crate::lock::Key;
 use crate::output::Console;
 use crate::schedule::is_a_day_after;
@@ -44,7 +44,7 @@ impl DailyMail {
     /// The file is named after the line's store options, because the settings may be broken.
     pub(in crate::commands) fn for_store_choice(
         prefix: &str,
-        store_choice: &str,
+        store_choice: &StoreChoice,
         subject: &dyn Display,
     ) -> Self {
         let host = config::claimant(&[], None).host;
@@ -61,7 +61,7 @@ impl DailyMail {
             return None;
         }
 
-        let store_choice = session.sources.describe_store_choice();
+        let store_choice = session.sources.store_choice();
         Some(Self::for_store_choice(prefix, &store_choice, subject))
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::spec::RunSpec;
 use crate::cli::RunOptions;
 use crate::commands::local::daily_mail::{DailyMail, MailRole};
+use crate::config::StoreChoice;
 use crate::lock::Key;
 use crate::output::Console;
 use crate::schedule::ScheduledStart;
@@ -14,7 +15,7 @@ use crate::system::clock;
 /// Returns whether this run reports its broken settings, or `None` if no mail limit applies.
 pub(in crate::commands) fn role_for_broken_settings(
     args: &RunOptions,
-    store_choice: &str,
+    store_choice: &StoreChoice,
     console: Console,
 ) -> Option<MailRole> {
     if console.verbose || !RunSpec::new(args, None).is_started_by_cron(console) {
@@ -29,6 +30,6 @@ pub(in crate::commands) fn role_for_broken_settings(
     mail_about_settings(&args.lock.key, store_choice).claim_mail_role(now, period)
 }
 
-pub(super) fn mail_about_settings(key: &Key, store_choice: &str) -> DailyMail {
+pub(super) fn mail_about_settings(key: &Key, store_choice: &StoreChoice) -> DailyMail {
     DailyMail::for_store_choice("dblock-settings", store_choice, key)
 }

@@ -48,7 +48,7 @@ use crate::system::signals::Inherited;
 
 pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error> {
     let console = session.console;
-    let store_choice = session.sources.describe_store_choice();
+    let store_choice = session.sources.store_choice();
     let outers = config::outer_leases()?;
     let withheld_url = session.withheld_url_variable()?;
     let settings = session.settings_if_any()?;

@@ -22,7 +22,7 @@ use crate::lease::call::Call;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
 use crate::output::{self, Console};
-use crate::records::{Condition, CronEnvironment, JobIdentity, Origin, RunDetails};
+use crate::records::{Condition, JobIdentity, Origin, RunDetails};
 use crate::schedule::{
     Every, Preference, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
 };
@@ -52,7 +52,6 @@ pub(super) struct RunSpec {
     /// The working directory. Read at the start, because a deployment may repoint a symlink while
     /// this run waits.
     directory: Option<String>,
-    cron_environment: Option<CronEnvironment>,
     stray_word: Option<StrayWord>,
 }
 
@@ -66,7 +65,6 @@ impl RunSpec {
         Self {
             claim: claim_from(args, ttl, plan.kill_after),
             plan,
-            cron_environment: config::cron_environment(epilogue.hidden),
             epilogue,
             command: args.command.clone(),
             reentrant: args.reentrant,
@@ -156,7 +154,7 @@ impl RunSpec {
             } else {
                 None
             },
-            cron: self.cron_environment.clone(),
+            cron: None,
         }
     }
 
@@ -239,7 +237,10 @@ impl RunSpec {
                 let refused_start = RefusedStart {
                     start,
                     remarks,
-                    details: &self.details(Some(start)),
+                    details: &RunDetails {
+                        cron: config::cron_environment(self.epilogue.hidden),
+                        ..self.details(Some(start))
+                    },
                     command: &self.command,
                 };
                 Refused::for_scheduled_start(refusal, &self.claim, &refused_start, session)
@@ -256,22 +257,29 @@ impl RunSpec {
     /// Returns the context to store with the run's history entry. Call this before the job reads its input.
     pub(super) fn context(&self, start: Option<&ScheduledStart>) -> RunContext {
         // Without a directory, no version suggests a command that repeats the run.
-        let mut directory = match &self.directory {
+        let directory = match &self.directory {
             Some(directory) if self.can_rerun_without_options() => Some(directory.clone()),
             _ => None,
         };
 
-        let mut details = self.details(start);
-        if let Some(cron) = &mut details.cron
-            && !cron.is_default()
-        {
-            cron.directory = directory.take();
-        }
-
-        RunContext {
+        let mut context = RunContext {
             due: DueTimes::from_start(start).due,
             directory,
-            details,
+            details: self.details(start),
+        };
+        // Any other run stores its context only if it fails, and adds this then.
+        if start.is_some() {
+            self.add_cron_environment(&mut context);
+        }
+        context
+    }
+
+    pub(super) fn add_cron_environment(&self, context: &mut RunContext) {
+        context.details.cron = config::cron_environment(self.epilogue.hidden);
+        if let Some(cron) = &mut context.details.cron
+            && !cron.is_default()
+        {
+            cron.directory = context.directory.take();
         }
     }
 

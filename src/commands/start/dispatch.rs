@@ -11,7 +11,7 @@ use crate::commands::{
     alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, hosts,
     init, metrics, resolve, retire, run, status,
 };
-use crate::config::{self, Sources};
+use crate::config::{self, Sources, StoreChoice};
 use crate::exit::{Exit, Status};
 use crate::lock::{Key, Owner};
 use crate::output::{self, Console, ErrorMessage, JsonLog};
@@ -26,7 +26,7 @@ pub(in crate::commands) fn dispatch(
     if let Some(store) = invocation.store() {
         set_up_output(store, invocation.key());
     }
-    let store_choice = sources.describe_store_choice();
+    let store_choice = sources.store_choice();
     let session = Session::new(invocation, sources);
     let console = session.console;
 
@@ -91,7 +91,7 @@ fn print_and_succeed(text: &str) -> Result<Exit, Error> {
 pub(in crate::commands) fn report_error(
     error: &Error,
     invocation: &Invocation,
-    store_choice: &str,
+    store_choice: &StoreChoice,
 ) -> Exit {
     let console = console_for(invocation.store());
     let exit = Exit::of(error);

@@ -41,7 +41,7 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
         Err(ParseError::Usage(error)) => Err(error),
         Err(ParseError::Settings(error)) => {
             let invocation = Parsed::as_typed(args)?.invocation;
-            let store_choice = sources.describe_store_choice();
+            let store_choice = sources.store_choice();
             Ok(report_error(&error.into(), &invocation, &store_choice))
         }
     }

@@ -47,6 +47,9 @@ impl Runner<'_> {
         let result = job_result.with_output_loss(delivery.describe_loss());
 
         if start.is_some() || !result.succeeded || result.was_interrupted() {
+            if start.is_none() {
+                self.spec.add_cron_environment(&mut self.context);
+            }
             events.send_call(Call::KeepContext(grant.clone(), self.context));
         }
         // After a loss the store may be out of reach, and is not worth waiting for.
