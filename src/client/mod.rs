@@ -89,7 +89,7 @@
 //! // An operator takes it away, as `dblock force-release --now` does.
 //! locks.store().release(lease.grant(), End::Dropped, None)?;
 //!
-//! // The next renewal notices, within a third of the TTL.
+//! // The holder notices within a third of the TTL, and at most 20 s.
 //! match lease.watch().wait(Duration::from_secs(10)) {
 //!     Standing::Lost(Loss::Taken(_)) => {}
 //!     other => panic!("no loss reported: {other:?}"),

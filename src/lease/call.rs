@@ -73,8 +73,8 @@ pub(crate) enum Reply {
     MarkChecked(Result<Option<Box<Mark>>>),
     /// To [`Call::Renew`].
     Renewed(Result<Renewed>),
-    /// To [`Call::Peek`]: whether the row was read, and is revoked or gone.
-    Peeked { seems_lost: bool },
+    /// To [`Call::Peek`]: whether a server that accepts writes has shown the lease, unrevoked.
+    Peeked { is_intact: bool },
     /// To [`Call::Release`], [`Call::FinishScheduled`] and [`Call::FinishOnce`].
     Released(Result<Released>),
     /// To the same calls, if the store has made the change but its replicas have not confirmed it.
@@ -118,7 +118,7 @@ impl Call {
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
             Self::Peek(grant, deadline) => Reply::Peeked {
-                seems_lost: peek_for_loss(store, &grant, deadline),
+                is_intact: is_lease_intact(store, &grant, deadline),
             },
             Self::Release(grant, End::Dropped, entry) => {
                 Reply::Released(release(store, &grant, End::Dropped, entry.as_deref()))
@@ -162,16 +162,10 @@ fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<Schedu
     Ok(store.declarations(Some(key))?.schedules.pop().map(Box::new))
 }
 
-/// Peeks at a lease's row, and returns whether it is revoked or gone. Returns `false` if the row
-/// could not be read.
-fn peek_for_loss(store: &mut dyn Backend, grant: &Grant, deadline: Tick) -> bool {
-    let Some(rows) = store.peek(&grant.key, deadline) else {
-        return false;
-    };
-    let is_intact = rows
-        .iter()
-        .any(|row| row.grant == *grant && row.revocation.is_none());
-    !is_intact
+fn is_lease_intact(store: &mut dyn Backend, grant: &Grant, deadline: Tick) -> bool {
+    let rows = store.peek(&grant.key, deadline).unwrap_or_default();
+    rows.iter()
+        .any(|row| row.grant == *grant && row.revocation.is_none())
 }
 
 /// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could

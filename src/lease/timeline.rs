@@ -57,12 +57,13 @@ impl Timeline {
     /// Shortest safety margin: time for the kernel to deliver SIGKILL to a
     /// tree of processes on a busy machine.
     const MARGIN_MIN: Duration = Duration::from_millis(100);
-    /// The longest TTL whose renewals alone show a revocation within 15 s.
-    const TTL_WITHOUT_PEEKS: Duration = Duration::from_secs(45);
-    /// Together, `PEEK_INTERVAL` and `PEEK_TIME_MIN` make a lease with a longer TTL check its row
-    /// at least every 14 s.
+    /// A holder hears from the store within this time of its last answer, or gives the call up. That
+    /// leaves a second to ask the next server, if it is to notice a lost lease within 20 s.
+    const SILENCE_MAX: Duration = Duration::from_secs(19);
     const PEEK_INTERVAL: Duration = Duration::from_secs(10);
-    const PEEK_TIME_MIN: Duration = Duration::from_secs(4);
+    const PEEK_TIMEOUT: Duration = Duration::from_secs(5);
+    /// The least time from a peek to the next renewal.
+    const PEEK_LEAD: Duration = Duration::from_secs(4);
     /// Longest default grace period.
     const GRACE_MAX: Duration = Duration::from_secs(10);
 
@@ -109,33 +110,23 @@ impl Timeline {
         self.grace
     }
 
-    /// Returns when the next renewal is due after one sent at `sent`: up to a tenth earlier
-    /// than a third of the TTL, or jobs that started together would renew together
-    /// forever. The jitter comes from the last digits of `sent`.
+    /// Returns when the next renewal is due after one sent at `sent`.
     pub(crate) fn renew_at(&self, sent: Tick) -> Tick {
-        const NANOS_PER_MILLI: u32 = 1_000_000;
-        let last_digits = sent.since_boot().subsec_nanos() % NANOS_PER_MILLI;
-        let fraction = f64::from(last_digits) / f64::from(NANOS_PER_MILLI);
-
-        let interval = self.ttl / 3;
-        let jitter = (interval / 10).mul_f64(fraction);
-        sent + (interval - jitter)
+        after_jittered(sent, self.ttl / 3)
     }
 
-    /// Returns when to read the row for a revocation, if it was last seen at `seen`. Returns `None`
-    /// if a renewal comes soon enough: the TTL is short, or the next renewal is near.
+    /// Returns when to read the row, if it was last seen at `seen`. Returns `None` if the renewal
+    /// would reveal a loss soon enough, even if it had to time out first.
     pub(crate) fn peek_at(&self, seen: Tick, renew_at: Tick) -> Option<Tick> {
-        let peek_at = seen + Self::PEEK_INTERVAL;
-        if self.ttl <= Self::TTL_WITHOUT_PEEKS || renew_at - peek_at < Self::PEEK_TIME_MIN {
+        if renew_at - seen + self.call_timeout() <= Self::SILENCE_MAX {
             return None;
         }
-        Some(peek_at)
+        Some(after_jittered(seen, Self::PEEK_INTERVAL).min(renew_at - Self::PEEK_LEAD))
     }
 
     /// Returns when a peek times out, so that the store is free for the renewal.
     pub(crate) fn peek_deadline(&self, renew_at: Tick, now: Tick) -> Tick {
-        let until_renewal = renew_at - now;
-        now + self.call_timeout().min(until_renewal * 3 / 4)
+        now + Self::PEEK_TIMEOUT.min((renew_at - now) * 3 / 4)
     }
 
     /// Returns the pause between attempts to renew after one has failed:
@@ -171,6 +162,16 @@ impl Timeline {
     pub(crate) fn call_timeout(&self) -> Duration {
         (self.ttl * 3 / 10).min(Duration::from_secs(10))
     }
+}
+
+/// Returns the end of an interval, up to a tenth early, or jobs that started together would call the
+/// store together forever. The jitter comes from the last digits of `start`.
+fn after_jittered(start: Tick, interval: Duration) -> Tick {
+    const NANOS_PER_MILLI: u32 = 1_000_000;
+    let last_digits = start.since_boot().subsec_nanos() % NANOS_PER_MILLI;
+    let fraction = f64::from(last_digits) / f64::from(NANOS_PER_MILLI);
+
+    start + (interval - (interval / 10).mul_f64(fraction))
 }
 
 #[cfg(test)]

@@ -126,7 +126,7 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
         Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
         Call::Wait(..) => Reply::Queued(Err(error)),
-        Call::Peek(..) => Reply::Peeked { seems_lost: false },
+        Call::Peek(..) => Reply::Peeked { is_intact: false },
         Call::Forget(..) | Call::ForgetRefusals => Reply::Forgot(Err(error)),
     }
 }

@@ -7,6 +7,8 @@
 //! - The lease may be used only once it has more than half of its TTL left.
 //! - It counts as lost once the protected work must begin to stop ([`sigterm_at`](super::Timeline::sigterm_at)),
 //!   whether or not the store responds.
+//! - It checks its row about every 10 s, whatever the TTL: by a read (a *peek*), or else by an early
+//!   renewal. Neither moves a deadline forward.
 //! - A loss is permanent, even if a later renewal succeeds.
 //! - The row is kept for as long as possible until the release, because a holder needs time to
 //!   stop after a loss.
@@ -91,6 +93,7 @@ pub(crate) struct HeldLease {
     renew_at: Option<Tick>,
     /// When the last call that showed the row was sent; `None` while a read is in flight.
     row_seen_at: Option<Tick>,
+    /// The number of renewals that have failed in a row, not counting early ones.
     failures: u32,
     last_error: Option<String>,
     last_try: LastTry,
@@ -283,10 +286,10 @@ impl HeldLease {
 
         match reply {
             Reply::Renewed(Ok(Renewed::Extended)) => return Some(self.on_renewal(sent, now)),
-            Reply::Renewed(Err(error)) => return self.on_failed_renewal(&error, now),
+            Reply::Renewed(Err(error)) => return self.on_failed_renewal(&error, sent, now),
             Reply::Renewed(Ok(Renewed::Lost(rows))) => self.on_takeover(rows, now),
             Reply::Renewed(Ok(Renewed::Revoked(revocation))) => self.on_revocation(revocation, now),
-            Reply::Peeked { seems_lost } => self.on_peek(seems_lost, sent, now),
+            Reply::Peeked { is_intact } => self.on_peek(is_intact, sent, now),
             Reply::Released(answer) => self.on_release(answer, now),
             Reply::Unconfirmed(answer, error) => self.on_unreplicated_release(answer, error, now),
             Reply::Gone => self.on_dead_thread(now),
@@ -441,8 +444,9 @@ impl HeldLease {
 
     /// Returns when to read the row. That is always before the next renewal.
     fn peek_at(&self) -> Option<Tick> {
-        let is_healthy =
-            matches!(self.phase, LeasePhase::Held) && self.lost.is_none() && self.failures == 0;
+        let is_healthy = matches!(self.phase, LeasePhase::Held)
+            && self.lost.is_none()
+            && self.last_error.is_none();
         if !is_healthy {
             return None;
         }
@@ -451,11 +455,11 @@ impl HeldLease {
             .peek_at(self.row_seen_at?, self.renew_at?)
     }
 
-    /// Handles the result of a peek. It may come from a replica, so an apparent loss only brings
-    /// the renewal forward.
-    fn on_peek(&mut self, seems_lost: bool, sent: Tick, now: Tick) {
+    /// Handles the result of a peek. Any doubt brings the renewal forward, which finds the primary
+    /// and decides.
+    fn on_peek(&mut self, is_intact: bool, sent: Tick, now: Tick) {
         self.row_seen_at = Some(sent);
-        if seems_lost && let Some(renew_at) = self.renew_at {
+        if !is_intact && let Some(renew_at) = self.renew_at {
             self.renew_at = Some(renew_at.min(now));
         }
     }
@@ -491,7 +495,7 @@ impl HeldLease {
         }
     }
 
-    fn on_failed_renewal(&mut self, error: &StoreError, now: Tick) -> Option<Renewal> {
+    fn on_failed_renewal(&mut self, error: &StoreError, sent: Tick, now: Tick) -> Option<Renewal> {
         let is_refusal = matches!(error, StoreError::Denied(_));
         let error = error.to_string();
         match &self.phase {
@@ -503,12 +507,17 @@ impl HeldLease {
             LeasePhase::Releasing(_) | LeasePhase::Leaving | LeasePhase::Done => return None,
         }
 
-        self.failures = self.failures.saturating_add(1);
-        self.last_error = Some(error.clone());
+        // An outage that is over before the renewal is due is not worth a warning.
+        let is_early =
+            sent < self.plan.timeline.renew_at(self.sent) && self.is_confirmed_by_renewal();
+        if !is_early {
+            self.failures = self.failures.saturating_add(1);
+        }
+
         // The first retry is immediate, because idle connections are dropped routinely.
-        let pause = match self.failures {
-            1 => Duration::ZERO,
-            _ => self.plan.timeline.retry_pause(),
+        let pause = match self.last_error.replace(error.clone()) {
+            None => Duration::ZERO,
+            Some(_) => self.plan.timeline.retry_pause(),
         };
         self.renew_at = Some(now + pause);
 

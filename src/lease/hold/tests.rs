@@ -52,7 +52,7 @@ fn held_for(seconds: u64) -> HeldLease {
 }
 
 #[test]
-fn every_lease_hears_from_the_store_within_15_seconds_and_renews_on_time() {
+fn a_call_that_hangs_is_given_up_within_19_seconds_of_the_last_answer_whatever_the_ttl() {
     for seconds in (1..400).chain([3600, 86_400]) {
         let mut lease = held_for(seconds);
         let renew_at = at(0) + Duration::from_secs(seconds) / 3;
@@ -60,32 +60,69 @@ fn every_lease_hears_from_the_store_within_15_seconds_and_renews_on_time() {
         let mut last = at(0);
         while last < renew_at {
             let now = lease.wake_at().expect("a moment");
-            assert!(now - last <= Duration::from_secs(15), "{seconds}");
-            match lease.next_step(now) {
+            let given_up = match lease.next_step(now) {
                 Some(StoreRequest::Peek(deadline)) => {
-                    assert!(seconds > 45 && deadline < renew_at, "{seconds}");
-                    lease.on_reply(now, Reply::Peeked { seems_lost: false }, deadline);
+                    assert!(seconds > 30 && deadline < renew_at, "{seconds}");
+                    lease.on_reply(now, Reply::Peeked { is_intact: true }, deadline);
+                    deadline
                 }
-                other => assert_eq!((other, now), (Some(StoreRequest::Renew), renew_at)),
-            }
+                other => {
+                    assert_eq!((other, now), (Some(StoreRequest::Renew), renew_at));
+                    now + lease.plan.timeline.call_timeout()
+                }
+            };
+            assert!(now - last <= Duration::from_secs(10), "{seconds}");
+            assert!(given_up - last <= Duration::from_secs(19), "{seconds}");
             last = now;
         }
         assert_eq!(lease.kill_at(), kill_at);
     }
 }
 
-#[test]
-fn a_read_that_shows_a_revocation_only_brings_the_renewal_forward() {
+/// Returns a lease of five minutes whose first read, after 10 s, has not shown its row.
+fn held_in_doubt() -> HeldLease {
     let mut lease = held_for(300);
     assert_eq!(
         lease.next_step(at(10_000)),
-        Some(StoreRequest::Peek(at(20_000)))
+        Some(StoreRequest::Peek(at(15_000)))
     );
     assert_eq!(lease.wake_at(), Some(at(100_000)), "a read may never end");
-    lease.on_reply(at(10_000), Reply::Peeked { seems_lost: true }, at(10_001));
-    assert_eq!(lease.next_step(at(10_001)), Some(StoreRequest::Renew));
-    lease.on_reply(at(10_001), extended(), at(10_002));
+    lease.on_reply(at(10_000), Reply::Peeked { is_intact: false }, at(10_000));
+    lease
+}
+
+#[test]
+fn a_read_that_does_not_show_the_lease_only_brings_the_renewal_forward() {
+    let mut lease = held_in_doubt();
+    assert_eq!(lease.next_step(at(10_000)), Some(StoreRequest::Renew));
+    lease.on_reply(at(10_000), extended(), at(10_002));
     assert_eq!(lease.check_for_loss(at(10_002)), None);
+    assert_eq!(
+        lease.next_step(at(20_000)),
+        Some(StoreRequest::Peek(at(25_000)))
+    );
+}
+
+#[test]
+fn an_early_renewal_is_retried_but_counts_as_a_failure_only_once_it_is_due() {
+    let mut lease = held_in_doubt();
+    let lost_at = lease.lost_at();
+
+    let mut last = at(10_000);
+    while last < at(100_000) {
+        let now = lease.wake_at().expect("a moment");
+        assert!(now - last <= Duration::from_secs(2));
+        assert_eq!(lease.next_step(now), Some(StoreRequest::Renew));
+
+        let expected = Renewal::Failed {
+            error: "cut".into(),
+            failures: u32::from(now >= at(100_000)),
+        };
+        assert_eq!(lease.on_reply(now, failed(), now), Some(expected));
+        last = now;
+    }
+    assert_eq!(lease.lost_at(), lost_at);
+    assert_eq!(lease.check_for_loss(last), None);
 }
 
 /// Refuses each release, and returns when the lease gives up.

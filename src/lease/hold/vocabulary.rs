@@ -60,7 +60,7 @@ pub(crate) enum LeaseEnd {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum StoreRequest {
     Renew,
-    /// Read the row by this deadline, to learn of a revocation before the next renewal.
+    /// Read the row by this deadline, to learn of a loss or a revocation before the next renewal.
     Peek(Tick),
     Release(End),
     /// Let the next call retry a password that was refused.
@@ -69,7 +69,8 @@ pub(crate) enum StoreRequest {
     Record,
 }
 
-/// The result of a renewal, for messages. `failures` counts the latest consecutive failures.
+/// The result of a renewal, for messages. `failures` counts the latest consecutive failures, except
+/// those of renewals that were made before they were due.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Renewal {
     Renewed { took: Duration, failures: u32 },

@@ -148,6 +148,7 @@ pub trait Locks {
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
 
     /// Returns the rows of a key if they can be read by the deadline, without a login or a write.
+    /// A read-only server does not count: it may be a former primary, whose successor lacks the rows.
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>>;
 
     /// Returns up to `limit` rows of all keys after a position, by key and slot, like

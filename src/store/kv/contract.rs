@@ -34,6 +34,12 @@ pub(crate) trait KvBackend: Debug + Send {
         Ok(())
     }
 
+    /// Returns whether the server is a replica that answers reads. The default is for servers that
+    /// answer none without their leader.
+    fn is_replica(&mut self) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Returns the next `limit` keys after `after`, in byte order, or more if the server has sent them
     /// anyway. A shorter page is the last.
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;

@@ -467,9 +467,10 @@ impl<C: KvBackend> Locks for KvStore<C> {
             return None;
         }
         self.cells.dialer_mut()?.peek_deadline = Some(deadline);
-        let rows = self.holders(Some(key));
+        let rows = self.holders(Some(key)).ok();
+        let rows = rows.filter(|_| matches!(self.cells.is_replica(), Ok(false)));
         self.cells.dialer_mut()?.peek_deadline = None;
-        rows.ok()
+        rows
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {

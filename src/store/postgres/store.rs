@@ -414,11 +414,17 @@ impl Locks for PostgresStore {
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
         self.client.dialer.peek_deadline = Some(deadline);
-        let answer = self.client.ask(ReconnectingClient::select_locks_sql(
-            &SQL.matches_keys_sql([key]),
-        ));
+        let answer = self.client.exchange_all(&[
+            "SHOW transaction_read_only".to_owned(),
+            ReconnectingClient::select_locks_sql(&SQL.matches_keys_sql([key])),
+        ]);
         self.client.dialer.peek_deadline = None;
-        read_holders(&answer.ok()?).ok()
+
+        let results = answer.ok()?;
+        if results.first()?.cell::<String>(0)? != "off" {
+            return None;
+        }
+        read_holders(results.last()?).ok()
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {

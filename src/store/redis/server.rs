@@ -314,6 +314,11 @@ impl KvBackend for RedisBackend {
         Ok(())
     }
 
+    fn is_replica(&mut self) -> Result<bool> {
+        let info: String = self.ask(cmd("INFO").arg("replication"))?;
+        Ok(health::is_replica(&info))
+    }
+
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
         let from = match after {
             Some(key) => format!("({key}"),

@@ -168,6 +168,9 @@ impl Locks for Connection {
     }
 
     fn peek(&mut self, key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
+        if self.lock_if_reachable().ok()?.is_read_only {
+            return None;
+        }
         Locks::holders(self, Some(key)).ok()
     }
 

@@ -257,8 +257,12 @@ impl Locks for SqliteStore {
     }
 
     fn peek(&mut self, key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
-        // A snapshot waits for no writer. The file stays open, or the renewal could not notice that
-        // it has been replaced.
+        // A replaced file stays open, or the renewal could not notice that and restore the lease.
+        if self.is_replaced() {
+            return None;
+        }
+
+        // A snapshot waits for no writer.
         let file = self.open.as_ref()?.as_ref().ok()?;
         Transaction::run(file, &self.path, Deferred, |tx| {
             tx.rows(Some(key), Row::holder)

@@ -49,24 +49,44 @@ mod force_release_takes_at_most_15_seconds {
     fn redis_quorum() {
         assert_stopped_before_the_renewal(&Fleet::redis(3));
     }
+
+    #[test]
+    fn zookeeper() {
+        assert_stopped_before_the_renewal(&Fleet::zookeeper());
+    }
 }
 
-/// With this TTL, there are two reads before the first renewal.
 #[test]
-fn slow_a_read_that_fails_is_silent_and_causes_no_login() {
+fn slow_force_release_is_as_quick_after_the_connection_was_lost() {
+    let store = TestStore::on_one_server();
+    let (url, proxy) = store.proxy();
+    let run = store.run("k").env("DBLOCK_URL", url).args(["--ttl", "5m"]);
+    let running = run.hold(&store.gate().wait());
+    proxy.cut();
+
+    let forced = store.shell("dblock force-release k --yes").run().code(0);
+    running.wait().code(76).one_line(&["revoked"]);
+    forced.took_at_most(Duration::from_secs(15));
+}
+
+#[test]
+fn slow_early_renewals_that_fail_are_silent_and_do_not_stop_the_job() {
     let store = TestStore::on_one_server();
     let (url, proxy) = store.proxy();
     let gate = store.gate();
-    let run = store.run("k").env("DBLOCK_URL", url).args(["--ttl", "90s"]);
+    let run = store.run("k").env("DBLOCK_URL", url).args(["--ttl", "5m"]);
     let running = run.hold(&gate.wait());
+
     let before = proxy.connections();
-    proxy.cut();
-    wait::within(wait::LIMIT * 3, "the next login", || {
-        wait::check(proxy.connections() > before, running.facts())
+    proxy.refuse();
+    wait::until("several logins to fail", || {
+        wait::check(proxy.connections() > before + 3, running.facts())
     });
-    // Either the renewal is due, or it has just been made.
-    let left = store.left_ms("k");
-    assert!(left < 65_000 || store.row("k").renewals == 1, "{left}");
+    proxy.pass();
+    wait::until("a renewal", || {
+        wait::check(store.row("k").renewals > 0, running.facts())
+    });
+
     gate.open();
     running.wait().code(0).quiet();
 }

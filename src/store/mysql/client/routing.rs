@@ -13,9 +13,9 @@ impl ReconnectingClient {
     /// Sends a packet, which may take `longer` than the limit of a call.
     pub(super) fn run(&mut self, statements: &[String], longer: Duration) -> Exchange {
         if self.dialer.peek_deadline.is_some() {
-            // The read between two renewals decides nothing, so a replica may answer it. Leaving the
-            // server would cost a login, even if it is writable again by the next renewal.
-            self.run_unchecked(statements, longer)
+            // A peek cannot log in, so it leaves the search for the primary to the renewal.
+            self.run_on_current_host(statements, longer, ReadOnlyCheck::Before)
+                .unwrap_or_else(|ReadOnlyServer| self.read_only_failure())
         } else if self.database.server.address.host_count() == 1 {
             self.run_on_only_host(statements, longer)
         } else {
