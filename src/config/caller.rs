@@ -4,9 +4,11 @@ use std::ffi::OsString;
 use std::fmt::Display;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::time::Duration;
 
 use super::environment::{secret_values, variable};
 use super::sourced::{ConfigError, not_utf8};
+use crate::job::lease_file::LeaseReading;
 use crate::job::nesting::{self, OuterLease};
 use crate::lock::{Claimant, Key, Owner, fit_to_column};
 use crate::masking::{line_for_job_id, mask_with_values};
@@ -210,6 +212,23 @@ pub(crate) fn outer_leases() -> Result<Vec<OuterLease>, ConfigError> {
         });
     }
     Ok(outers)
+}
+
+/// Returns the TTL of the innermost run that encloses this process. A run that is over does not
+/// count, although a daemon that it has started still has its variables.
+pub(crate) fn enclosing_ttl() -> Option<Duration> {
+    for outer in outer_leases().ok()?.iter().rev() {
+        match outer.place.map(|place| place.read(&outer.owner)) {
+            Some(LeaseReading::Held(facts, _)) => return Some(facts.ttl),
+            Some(LeaseReading::Not(_)) => {}
+            // Another user, or a process in a container, cannot read the lease file.
+            Some(LeaseReading::Unreadable(_)) | None => {
+                let millis = variable("DBLOCK_TTL_MS")?.to_str()?.parse().ok()?;
+                return Some(Duration::from_millis(millis));
+            }
+        }
+    }
+    None
 }
 
 /// Longest `DBLOCK_HELD`, in bytes: about seventy leases. It must fit in one message to the guard.

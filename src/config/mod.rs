@@ -48,8 +48,8 @@ mod store_choice;
 mod withheld_url;
 
 pub(crate) use caller::{
-    claimant, command_for_job_id, is_command_recorded_unchanged, machine_fingerprint, outer_leases,
-    surrounding_lease, working_directory,
+    claimant, command_for_job_id, enclosing_ttl, is_command_recorded_unchanged,
+    machine_fingerprint, outer_leases, surrounding_lease, working_directory,
 };
 pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use cron_variables::cron_environment;

@@ -197,8 +197,10 @@ impl Ttl {
     /// The minimum TTL. Anything shorter leaves no time for a renewal, the grace period and the
     /// safety margin.
     pub const MIN: Duration = Duration::from_secs(1);
-    /// The TTL of a command without `--ttl` or `--every`, and the shortest default with `--every`.
+    /// The default TTL of a plain run, and the shortest default of any other.
     pub(crate) const DEFAULT: Duration = Duration::from_secs(30);
+    /// A job survives an outage of a third of its TTL, and a database restarts within a minute or so.
+    pub(crate) const LONGEST_DEFAULT: Duration = Duration::from_secs(5 * 60);
     /// The maximum TTL.
     pub const MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
@@ -218,6 +220,14 @@ impl Ttl {
     pub(crate) fn nearest_to(duration: Duration) -> Self {
         let millis = to_millis(duration.clamp(Self::MIN, Self::MAX));
         Self(Duration::from_millis(millis))
+    }
+
+    /// Returns the longest default TTL that exceeds none of these limits, or else the shortest one.
+    pub(crate) fn default_within(limits: impl IntoIterator<Item = Duration>) -> Self {
+        let length = limits
+            .into_iter()
+            .fold(Self::LONGEST_DEFAULT, Duration::min);
+        Self::nearest_to(length.max(Self::DEFAULT))
     }
 
     /// Returns the length.
