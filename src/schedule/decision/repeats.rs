@@ -3,7 +3,7 @@
 
 use super::due::ScheduledStart;
 use super::job::ScheduledJob;
-use crate::lock::Holder;
+use crate::lock::{Holder, Token};
 use crate::records::journal::{DueRecord, Missed};
 use crate::records::{RecordedRunState, Run};
 
@@ -34,6 +34,14 @@ impl ScheduledJob {
     ) -> Option<Run> {
         self.last_run_of_others(start)
             .and(self.interrupted_run(holders))
+    }
+
+    /// Returns the token of another invocation's run for the same due time, if its end is not
+    /// recorded. It may be running, have died, or have ended while the store was down.
+    pub(crate) fn unreported_run_for(&self, start: &ScheduledStart) -> Option<Token> {
+        self.last_run_of_others(start)
+            .filter(|run| run.end == RecordedRunState::Unrecorded)
+            .map(|run| run.token)
     }
 
     /// Counts the runs for this due time that are interrupted or in progress, except the
