@@ -19,10 +19,12 @@ pub(crate) struct LockArgs {
     /// Lock key: 1 to 255 bytes of UTF-8
     #[arg(short, long, value_name = "KEY", value_parser = parse_key)]
     pub key: Key,
-    /// Length of the lease, 1s to 30d; a bare number is seconds; with --every, the default is 30s to 5m
+    /// Length of the lease, 1s to 30d; a bare number is seconds; with --every or --once, or inside another run, the default is 30s to 5m
     ///
     /// With --every, the default is a twelfth of the shortest time between two runs, and at most
-    /// half of --wait or --grace. It is shortened to what the store allows.
+    /// half of --wait or --grace. With --once, it is 5m, and at most half of --wait. Inside another
+    /// run, it is at most half of that run's TTL. These defaults are at least 30s, unless the store
+    /// allows only shorter leases.
     #[arg(short, long, value_name = "D", default_value = "30s", value_parser = parse_ttl)]
     pub ttl: Ttl,
     /// Give up at once if the key is busy; the default except with --once or --service; an error with --every

@@ -131,7 +131,7 @@ pub(crate) struct RunOptions {
     /// Whether `timeout` is only a default from the settings.
     #[arg(skip)]
     pub has_default_timeout: bool,
-    /// Whether the TTL follows from `--every`, because neither an option nor a setting gives one.
+    /// Whether the TTL comes from [`Self::derive_ttl`], because neither an option nor a setting gives one.
     #[arg(skip)]
     pub has_derived_ttl: bool,
     /// Those of [`OPTIONS_OF_EVERY`] that the command line has. The settings may have them for all keys.
@@ -162,11 +162,21 @@ impl RunOptions {
         }
     }
 
-    /// Replaces the TTL with the default for the job's schedule, if it has one.
-    pub(crate) fn derive_ttl(&mut self) {
-        if let Some(every) = &self.every {
-            let deadlines = [self.lock.wait.flatten(), self.grace];
-            self.lock.ttl = every.default_ttl(deadlines.into_iter().flatten());
+    /// Replaces the TTL with the default of a scheduled run, of `--once`, or of a run inside another
+    /// whose TTL is `enclosing`. Where two apply, the shorter one counts.
+    pub(crate) fn derive_ttl(&mut self, enclosing: Option<Duration>) {
+        let wait = self.lock.wait.flatten();
+        let own = match &self.every {
+            Some(every) => Some(every.default_ttl(wait.into_iter().chain(self.grace))),
+            None if self.once => Some(Ttl::default_within(wait.map(|wait| wait / 2))),
+            None => None,
+        };
+        // A dead host's enclosing lease has at least two thirds of its TTL left. The inner one has to
+        // expire before that, or the restarted job would find it held.
+        let nested = enclosing.map(|ttl| Ttl::default_within([ttl / 2]));
+
+        if let Some(ttl) = own.into_iter().chain(nested).min() {
+            self.lock.ttl = ttl;
             self.has_derived_ttl = true;
         }
     }

@@ -1,7 +1,5 @@
 //! What the conversion and the check need to know about the machine.
 
-use std::time::Duration;
-
 use super::read::job_line::{DEFAULT_PATH, DEFAULT_SHELL, JobLine};
 use super::read::launch::Launch;
 use super::read::table::NameLookup;
@@ -41,9 +39,6 @@ pub(crate) trait CronHost: NameLookup {
 
     /// Returns why the configuration file makes a run with these options fail, if the file can be read.
     fn why_settings_fail(&self, launch: &Launch<'_>, options: &[String]) -> Option<String>;
-
-    /// Returns the TTL that a run with these options would use, if the settings can be read.
-    fn effective_ttl(&self, launch: &Launch<'_>, options: &[String]) -> Option<Duration>;
 
     /// Returns whether the configuration file gives a key any of these options.
     fn has_any_default(&self, launch: &Launch<'_>, key: &str, options: &[&str]) -> bool;

@@ -129,7 +129,7 @@ fn convert_or_undo(
         && !args.undo
     {
         if rewrite.text != input.text {
-            for note in crontab::check_shared_flocks(new_table, &machine, |line| line) {
+            for note in crontab::check_shared_flocks(new_table, |line| line) {
                 messages.push(format!("warning: {}", input.describe(&note)));
             }
         }

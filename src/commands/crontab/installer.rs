@@ -605,7 +605,7 @@ impl Installer<'_> {
             note.line = draft.original_line(note.line);
         }
         if draft.text != self.input.text {
-            notes.extend(crontab::check_shared_flocks(&table, self.machine, |line| {
+            notes.extend(crontab::check_shared_flocks(&table, |line| {
                 draft.original_line(line)
             }));
         }

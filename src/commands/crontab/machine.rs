@@ -7,7 +7,6 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
@@ -257,11 +256,6 @@ impl CronHost for Machine {
         // The line's user may be able to read what this one cannot.
         let sources = self.sources(launch).filter(Sources::has_readable_file)?;
         settings_check::settings_error(&sources, options)
-    }
-
-    fn effective_ttl(&self, launch: &Launch<'_>, options: &[String]) -> Option<Duration> {
-        let ttl = settings_check::effective_ttl(&self.sources(launch)?, options)?;
-        Some(ttl.get())
     }
 
     fn has_any_default(&self, launch: &Launch<'_>, key: &str, options: &[&str]) -> bool {

@@ -10,7 +10,6 @@ use clap::builder::Resettable;
 use crate::cli::{self, Invocation};
 use crate::commands::start::parsing::{ParseError, Parsed, first_paragraph};
 use crate::config::{Settings, Sources};
-use crate::lock::Ttl;
 use crate::store::{self, Requirement};
 
 /// Returns why the configuration file makes `dblock run` with these options fail. It connects to nothing.
@@ -89,22 +88,6 @@ fn find_settings_conflict(
 
     store::refusal(&*settings?.endpoint, &[("--ttl", Requirement::Ttl(ttl))])
         .map(|why| why.to_string())
-}
-
-/// Returns the TTL that `dblock run` would use with these options. It connects to nothing, so it
-/// assumes a server with stock settings.
-pub(in crate::commands) fn effective_ttl(sources: &Sources, options: &[String]) -> Option<Ttl> {
-    let args = command_line(options);
-    let parsed = Parsed::as_typed(&args).ok()?;
-    let Invocation::Run(run) = parsed.with_defaults(&args, sources).ok()?.invocation else {
-        return None;
-    };
-
-    let limit = match settings_without_password(sources) {
-        Some(settings) => settings.endpoint.offers().likely_max_ttl(),
-        None => Ttl::MAX,
-    };
-    Some(run.ttl_within(limit))
 }
 
 /// Skips the password because it may be in a pipe, which can be read only once.

@@ -83,7 +83,7 @@ impl Parsed {
                 run.prefer = Some(hosts);
             }
             if !has_given_ttl {
-                run.derive_ttl();
+                run.derive_ttl(config::enclosing_ttl());
             }
             run.check(args)?;
         }

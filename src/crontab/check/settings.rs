@@ -69,7 +69,7 @@ pub(crate) fn advice_on_settings(
     notes
 }
 
-pub(super) fn option_arguments(locked: &LockedCommand<'_>) -> Vec<String> {
+fn option_arguments(locked: &LockedCommand<'_>) -> Vec<String> {
     let words = locked.options.iter().map(|option| match &option.value {
         Some(value) => format!("--{}={value}", option.name),
         None => format!("--{}", option.name),

@@ -89,10 +89,6 @@ impl CronHost for FakeHost {
         None
     }
 
-    fn effective_ttl(&self, _: &Launch<'_>, _: &[String]) -> Option<std::time::Duration> {
-        None
-    }
-
     fn has_any_default(&self, _: &Launch<'_>, _: &str, _: &[&str]) -> bool {
         false
     }

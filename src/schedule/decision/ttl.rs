@@ -5,9 +5,6 @@ use std::time::Duration;
 use super::due::Every;
 use crate::lock::Ttl;
 
-/// A job survives an outage of a third of its TTL, and a database restarts within a minute or so.
-const LONGEST: Duration = Duration::from_secs(5 * 60);
-
 /// How many TTLs fit between two runs. The default grace is then at least two TTLs, so a takeover
 /// from a dead host is on time.
 const TTLS_PER_PERIOD: u32 = 12;
@@ -21,11 +18,8 @@ impl Every {
             Self::Calendar(calendar) => calendar.min_period_down_to(Ttl::DEFAULT * TTLS_PER_PERIOD),
         };
 
-        let length = deadlines
-            .into_iter()
-            .map(|deadline| deadline / 2)
-            .fold(period / TTLS_PER_PERIOD, Duration::min);
-        Ttl::nearest_to(length.clamp(Ttl::DEFAULT, LONGEST))
+        let limits = deadlines.into_iter().map(|deadline| deadline / 2);
+        Ttl::default_within(limits.chain([period / TTLS_PER_PERIOD]))
     }
 }
 

@@ -41,8 +41,6 @@ pub struct Capabilities {
     /// The shortest and the longest lease that it supports. 30 seconds must lie between them,
     /// unless the URL says otherwise.
     pub ttl: [Duration; 2],
-    /// The longest lease under the server's stock settings, if only the server knows its limit.
-    pub stock_max_ttl: Option<Duration>,
     /// The statements that create its tables, for an administrator, with the minimum
     /// privileges as a comment.
     pub schema: Option<&'static str>,
@@ -56,14 +54,8 @@ impl Capabilities {
             names,
             lacks: &[],
             ttl: [Ttl::MIN, Ttl::MAX],
-            stock_max_ttl: None,
             schema: None,
         }
-    }
-
-    /// Returns the longest lease that the store is likely to grant, for advice.
-    pub(crate) fn likely_max_ttl(&self) -> Duration {
-        self.stock_max_ttl.unwrap_or(self.ttl[1])
     }
 
     /// Returns why the store does not support an option or a command, if so. `others`

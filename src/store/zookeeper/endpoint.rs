@@ -1,7 +1,5 @@
 //! The settings of ZooKeeper.
 
-use std::time::Duration;
-
 use super::server::ZooKeeperBackend;
 use crate::store::contract::endpoint::Driver;
 use crate::store::kv::KvStore;
@@ -13,7 +11,6 @@ pub(in crate::store) const DRIVER: Driver = Driver {
     // No TTL limit is set here, because only the server knows its `maxSessionTimeout`.
     capabilities: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
-        stock_max_ttl: Some(Duration::from_secs(40)),
         ..Capabilities::everything(&["ZooKeeper"])
     },
     read_url,

@@ -23,12 +23,49 @@ on_one_store!(
     copied_environment_does_not_prove_a_lease,
     slots_must_agree_and_buckets_nest,
     the_command_under_the_lease_is_stopped_with_the_job,
+    the_default_ttl_is_half_of_the_enclosing_runs,
+    a_run_that_is_over_does_not_change_the_default_ttl,
 );
 
 /// A run whose job may call dblock on the same store.
 fn outer(store: &TestStore, key: &str, options: &[&str], script: &str) -> Dblock {
     let run = store.run(key).arg("--pass-credentials");
     run.args(options).job(script)
+}
+
+fn the_default_ttl_is_half_of_the_enclosing_runs(store: &TestStore) {
+    for (number, (ttl, inner, seconds)) in [
+        ("5m", "dblock run", 150),
+        ("40s", "dblock run", 30),
+        ("1h", "dblock run", 300),
+        ("5m", "dblock run --ttl 4m", 240),
+        ("5m", "dblock run --once", 150),
+        ("5m", "dblock run --once --wait 2m", 60),
+        ("5m", "dblock run --every 1d", 150),
+        ("5m", "dblock run --every 10m", 50),
+        ("5m", "dblock run -k mid --pass-credentials dblock run", 75),
+        // Without this variable, the lease file cannot be found.
+        ("5m", "env -u DBLOCK_HELD dblock run", 150),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let script = format!("exec {inner} -k inner-{number} -- printenv DBLOCK_TTL_MS");
+        let output = outer(store, "k", &["--ttl", ttl], &script).run();
+        assert_eq!(output.code(0).text(), format!("{seconds}000\n"), "{inner}");
+    }
+}
+
+fn a_run_that_is_over_does_not_change_the_default_ttl(store: &TestStore) {
+    let file = store.file("variables");
+    let save = format!("export -p | grep ' DBLOCK_' >'{}'", file.display());
+    outer(store, "k", &["--ttl", "2m"], &save).run().code(0);
+
+    for (option, millis) in [("", "30000\n"), ("--once", "300000\n")] {
+        let run = format!("dblock run -k later {option} -- printenv DBLOCK_TTL_MS");
+        let script = format!(". '{}'; exec {run}", file.display());
+        store.shell(&script).run().code(0).stdout(millis);
+    }
 }
 
 fn a_nested_run_of_the_same_key_is_busy_at_once(store: &TestStore) {

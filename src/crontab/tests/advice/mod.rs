@@ -212,18 +212,18 @@ fn the_advice_on_a_shared_flock_names_every_entry() {
         .concat();
     let table = Table::read(&text, None, &FakeHost).expect(&text);
     assert_one_note(
-        &check_shared_flocks(&table, &FakeHost, |line| line),
+        &check_shared_flocks(&table, |line| line),
         "the jobs on lines 2, 3",
         &text,
     );
 }
 
 #[test]
-fn the_advice_on_a_shared_flock_has_the_longest_ttl_of_the_entries() {
+fn the_advice_on_a_shared_flock_leaves_the_inner_ttl_to_its_default() {
     let text = format!("{START}a --ttl 90s -- flock /l a\n{START}b --ttl 5m -- flock /l b\n");
     let table = Table::read(&text, None, &FakeHost).expect(&text);
-    let notes = check_shared_flocks(&table, &FakeHost, |line| line);
-    assert_one_note(&notes, "'dblock run --key /l --ttl 5m --wait --'", &text);
+    let notes = check_shared_flocks(&table, |line| line);
+    assert_one_note(&notes, "'dblock run --key /l --wait --'", &text);
 }
 
 #[test]

@@ -11,8 +11,6 @@ use crate::support::fleet::due_half_a_day_ago;
 use crate::support::outcome::status;
 use crate::support::store::TestStore;
 
-const SHARED_FLOCK: &str = "0 2 * * * flock /l /opt/a.sh\n*/30 * * * * flock /l /opt/b.sh\n";
-
 /// Returns the time fields of a daily job, in UTC, that is far from both of its due times.
 fn daily() -> String {
     let option = due_half_a_day_ago();
@@ -43,16 +41,11 @@ fn ttl_of(host: &Host, options: &str) -> String {
     output.code(0).text().trim().to_owned()
 }
 
-/// Checks the TTL of a daily job, and that the advice on a shared flock has the same one.
-fn assert_daily_ttl(host: &Host, millis: &str, option: &str) {
-    let every = due_half_a_day_ago();
-    assert_eq!(ttl_of(host, &every), millis);
-
-    host.write("installed", SHARED_FLOCK, 0o600);
-    let conversion = host
-        .shell("unset DBLOCK_URL; dblock crontab --format user <installed")
-        .run();
-    conversion.says(&[&format!("--key /l --ttl {option} --wait")]);
+/// Checks the TTL of a daily job, and that `--once` has the same one.
+fn assert_longest_default_ttl(host: &Host, millis: &str) {
+    for option in [&due_half_a_day_ago(), "--once"] {
+        assert_eq!(ttl_of(host, option), millis, "{option}");
+    }
 }
 
 #[test]
@@ -91,13 +84,19 @@ fn the_ttl_follows_the_schedule_unless_an_option_or_a_setting_gives_one() {
         ("--every 1d --wait 3m", "90000"),
         ("--every 1d --wait 50s", "30000"),
         ("--every 1d --ttl 30s", "30000"),
+        ("--once --no-wait", "300000"),
+        ("--once --wait", "300000"),
+        ("--once --wait 1h", "300000"),
+        ("--once --wait 3m", "90000"),
+        ("--once --wait 1s", "30000"),
+        ("--once --ttl 10s", "10000"),
     ] {
         assert_eq!(ttl_of(&host, options), millis, "{options}");
     }
-    assert_daily_ttl(&host, "300000", "5m");
+    assert_longest_default_ttl(&host, "300000");
 
     host.configure(&format!("url = '{}'\n[run]\nttl = '2m'", host.store.url()));
-    assert_daily_ttl(&host, "120000", "2m");
+    assert_longest_default_ttl(&host, "120000");
 }
 
 #[test]
@@ -167,7 +166,7 @@ mod on_zookeeper {
             .run()
             .code(0)
             .stdout("40000\n");
-        assert_daily_ttl(&host, "40000", "40s");
+        assert_longest_default_ttl(&host, "40000");
 
         let explicit = "unset DBLOCK_URL; dblock run --key k --every 1d --ttl 5m -- true";
         host.shell(explicit).run().code(78);
@@ -180,12 +179,12 @@ mod on_redis {
 
     #[test]
     fn the_default_ttl_is_at_most_the_settle_time() {
-        let server = Redis::start(&[]);
+        let server = Redis::start(&["--appendonly", "yes"]);
         let host = Host::new("");
         let url = format!("redis://127.0.0.1:{}?settle=8s", server.port());
         host.configure(&format!("url = '{url}'\npassword = '{PASSWORD}'\n"));
 
-        assert_daily_ttl(&host, "8000", "8s");
+        assert_longest_default_ttl(&host, "8000");
 
         let explicit = "unset DBLOCK_URL; dblock run --key k --every 1d --ttl 30s -- true";
         host.shell(explicit).run().code(64);
