@@ -7,6 +7,7 @@ use crate::masking::without_passwords;
 
 /// Its text has no password, and names local files, so it is a stored format. Masking the URL is
 /// costly, and waits until the text is needed.
+#[derive(Default)]
 pub(crate) struct StoreChoice {
     pub(super) is_local: bool,
     pub(super) url: OsString,

@@ -25,7 +25,7 @@ thread_local! {
 pub(crate) fn execute(words: &[String]) -> Exit {
     let invocation = &*parse(words);
     dispatch::execute(invocation, session(invocation))
-        .unwrap_or_else(|error| dispatch::report_error(&error, invocation, ""))
+        .unwrap_or_else(|error| dispatch::report_error(&error, invocation, &Default::default()))
 }
 
 /// Begins a `dblock run`.
