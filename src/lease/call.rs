@@ -23,6 +23,8 @@ pub(crate) enum Call {
     Look(Key),
     /// Read the key's schedule, without recording a start.
     ReadSchedule(Key),
+    /// Look for a run for this start's due time whose end is not recorded.
+    FindUnreportedRun(Key, Box<ScheduledStart>),
     /// Wait for the key, up to this time.
     Wait(Waiter, Duration),
     /// Record the start of a scheduled job, and ask whether it has to run.
@@ -65,6 +67,8 @@ pub(crate) enum Reply {
     Looked(Result<Vec<Holder>>),
     /// To [`Call::ReadSchedule`]: `None` if the key has no scheduled job.
     ScheduleRead(Result<Option<Box<ScheduleState>>>),
+    /// To [`Call::FindUnreportedRun`]: if there is one, the time left on its lease, which may be zero.
+    UnreportedRun(Result<Option<Duration>>),
     /// To [`Call::Wait`].
     Queued(Result<QueueStep>),
     /// To [`Call::CheckIn`].
@@ -113,6 +117,9 @@ impl Call {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
             Self::ReadSchedule(key) => Reply::ScheduleRead(read_schedule(store, &key)),
+            Self::FindUnreportedRun(key, start) => {
+                Reply::UnreportedRun(find_unreported_run(store, &key, &start))
+            }
             Self::Wait(waiter, limit) => Reply::Queued(store.wait(&waiter, limit)),
             Self::CheckIn(call) => Reply::CheckedIn(check_in(store, &call)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
@@ -160,6 +167,28 @@ impl Call {
 
 fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<ScheduleState>>> {
     Ok(store.declarations(Some(key))?.schedules.pop().map(Box::new))
+}
+
+/// Returns the time left on the lease of a run whose end is not recorded. Fails if that run's host
+/// could not record it now either.
+fn find_unreported_run(
+    store: &mut dyn Backend,
+    key: &Key,
+    start: &ScheduledStart,
+) -> Result<Option<Duration>> {
+    let schedule = read_schedule(store, key)?;
+    let Some(token) = schedule.and_then(|state| state.job.unreported_run_for(start)) else {
+        return Ok(None);
+    };
+
+    // A read-only server answers reads, so try a write that changes nothing.
+    store.forget(key, &[Owner::generate()])?;
+
+    let rows = store.holders(Some(key))?;
+    let lease = rows
+        .iter()
+        .find(|row| row.grant.token == token && row.state.is_live());
+    Ok(Some(lease.map_or(Duration::ZERO, |row| row.remaining)))
 }
 
 fn is_lease_intact(store: &mut dyn Backend, grant: &Grant, deadline: Tick) -> bool {

@@ -34,7 +34,10 @@ impl Console {
 
     /// Prints a note of the supervisor.
     pub(crate) fn print_note(self, key: &Key, note: &Note) {
+        let line = describe_note(key, note);
         let is_warning = match note {
+            // Only somebody who waits at a terminal needs to know.
+            Note::StillRecording(..) => return self.advise(&line),
             Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => false,
             // Trouble that may be transient is not worth an email.
             Note::RenewalsFailing(..) | Note::Recovered => !self.mailed,
@@ -43,7 +46,6 @@ impl Console {
             }
         };
 
-        let line = describe_note(key, note);
         if is_warning {
             self.warn(&line);
         } else {
@@ -75,6 +77,11 @@ fn describe_note(key: &Key, note: &Note) -> String {
         Note::LostBefore => format!(
             "warning: the lock on \"{key}\" was already lost when the job ended; another job may \
              have run at the same time"
+        ),
+        Note::StillRecording(why, left) => format!(
+            "job \"{key}\" has finished, but dblock cannot record that yet; it will keep trying for \
+             up to {} so that no other host repeats the job (press Ctrl-C to give up): {why}",
+            format_duration(*left)
         ),
         Note::NotReleased(why, Duration::ZERO) => format!(
             "warning: the lock on \"{key}\" could not be released before it expired, so another \

@@ -78,6 +78,12 @@ fn an_outage_or_a_dead_host_costs_no_due_time() {
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
+fn a_job_that_succeeds_in_an_outage_is_repeated_only_if_its_host_dies() {
+    try_seeds(scenario::success_in_an_outage, 300);
+}
+
+#[test]
 fn seeds_that_once_broke_a_promise_keep_them_all() {
     let replay = |scenario: fn(Dice) -> World, seed| {
         let mut world = scenario(Dice::seeded(seed));

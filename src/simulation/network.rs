@@ -47,7 +47,7 @@ impl World {
         let Some(call) = run.calls.pop_front() else {
             return;
         };
-        let fault = if self.now < self.down_until {
+        let fault = if self.now < self.down_until.max(run.cut_off_until) {
             Some(NetworkFault::Unreachable)
         } else {
             self.dice.fault(1.0, &FAULTS)
@@ -116,6 +116,7 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
         Call::Acquire(_) => Reply::Acquired(Err(error)),
         Call::Look(_) => Reply::Looked(Err(error)),
         Call::ReadSchedule(_) => Reply::ScheduleRead(Err(error)),
+        Call::FindUnreportedRun(..) => Reply::UnreportedRun(Err(error)),
         Call::Renew(..) => Reply::Renewed(Err(error)),
         Call::Release(..) | Call::FinishScheduled(..) | Call::FinishOnce(_) => {
             Reply::Released(Err(error))

@@ -35,6 +35,7 @@ impl Run {
             calls: VecDeque::new(),
             is_calling: false,
             is_paused: false,
+            cut_off_until: Duration::ZERO,
             inbox: Vec::new(),
             granted: None,
             job: None,
@@ -214,7 +215,9 @@ impl World {
                     run.wanted.scheduled_start = machine.scheduled_start().cloned();
                 }
                 let now = run.clock(self.now);
-                let (machine, actions) = Supervisor::begin(self.options.plan, granted.sent, now);
+                let (mut machine, actions) =
+                    Supervisor::begin(self.options.plan, granted.sent, now);
+                machine.set_standby_deadline(granted.standbys_wait_until);
                 run.machine = Some(StateMachine::Supervising(Box::new(machine)));
                 run.granted = Some(granted);
                 for action in actions {
@@ -269,7 +272,11 @@ impl World {
             ..FakeJob::default()
         });
         let length = 10 * MILLI + self.dice.span(self.options.longest_job);
-        let ended = Ended::Exited(self.dice.pick(&[0, 1]));
+        let ended = Ended::Exited(self.dice.pick(self.options.statuses));
+        if let Some(outage) = self.outage_at_first_job_end.take() {
+            self.after(length, id, Happening::Outage(outage.length));
+            self.after(length + MILLI, id, outage.holder_fate);
+        }
         self.after(MILLI, id, Happening::Wake(Event::Started));
         if self.dice.pick(&[false, true]) {
             self.after(length / 2, id, Happening::JobEnds(ended));

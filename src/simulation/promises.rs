@@ -93,6 +93,17 @@ impl World {
             .and_then(|start| start.policy.tries);
         let may_try = tries.is_none_or(|tries| recorded(false) < tries.into());
 
+        // A host that is alive records its success, however late, before a standby takes over.
+        let is_awaited = |other: &Run| {
+            let has_succeeded = other
+                .job
+                .is_some_and(|job| job.ended == Some(SUCCESS) && !job.was_stopped);
+            let has_died = other.machine.is_none() && !other.truth.gave_up && !other.truth.released;
+            other.round == run.round && has_succeeded && !has_died
+        };
+        let is_ordinary_start = self.options.is_ordinary && run.wanted.scheduled_start.is_some();
+        let repeats_success = is_ordinary_start && is_latest && earlier().any(is_awaited);
+
         let number = |run: &Run| match run.wanted.condition {
             Some(Condition::Order(number)) => number,
             _ => 0,
@@ -103,6 +114,7 @@ impl World {
         self.require("running jobs agree on the number of slots", agree);
         self.require("a later job has a larger token", rises);
         self.require("a recorded success is not repeated", is_first);
+        self.require("an outage does not repeat a success", !repeats_success);
         self.require("--tries limits the failures", may_try);
     }
 
@@ -203,9 +215,11 @@ impl World {
         }
         if self.options.plan.runs_once && *outcome == Outcome::Ended(SUCCESS) && truth.gave_up {
             let now = self.runs[id].clock(self.now);
-            let is_over = job.is_some_and(|job| job.deadline <= Some(now));
+            let granted = self.runs[id].granted.as_ref().expect("a grant");
+            let is_over = job.is_some_and(|job| job.deadline <= Some(now))
+                && granted.standbys_wait_until <= Some(now);
             self.require(
-                "a success is retried until its lease ends",
+                "a success is retried until its lease ends and the standbys give up",
                 is_over || truth.signalled,
             );
         }

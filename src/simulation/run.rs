@@ -22,6 +22,8 @@ pub(super) struct Run {
     pub(super) calls: VecDeque<Call>,
     pub(super) is_calling: bool,
     pub(super) is_paused: bool,
+    /// Until when this host alone cannot reach the store.
+    pub(super) cut_off_until: Duration,
     pub(super) inbox: Vec<Event>,
     pub(super) granted: Option<Granted>,
     pub(super) job: Option<FakeJob>,

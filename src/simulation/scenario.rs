@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::dice::Dice;
 use super::run::Run;
-use super::world::{Happening, Intervention, MILLI, Options, SECOND, World, key, time_of_day};
+use super::world::{
+    Happening, Intervention, MILLI, Options, OutageAtJobEnd, SECOND, World, key, time_of_day,
+};
 use crate::job::outcome::AcceptedStatuses;
 use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
@@ -38,6 +40,7 @@ impl Options {
                 runs_once: terms.once_per.is_some(),
             },
             longest_job: ttl.get() * 3 / 2,
+            statuses: &[0, 1],
             has_queue: false,
             is_ordinary: false,
         }
@@ -226,5 +229,48 @@ pub(super) fn ordinary_schedule(dice: Dice) -> World {
     let mut world = stormy_schedule(dice);
     world.dice.faults_left = 0;
     world.options.is_ordinary = true;
+    world
+}
+
+/// One due time, whose job succeeds just as the store goes down for longer than the lease. The job's
+/// host dies in the outage, or is the last to come back. Nothing else fails.
+pub(super) fn success_in_an_outage(mut dice: Dice) -> World {
+    let calendar = "CRON_TZ=UTC */10 * * * *".parse().expect("a crontab line");
+    let every = if dice.pick(&[true, false]) {
+        Every::Calendar(calendar)
+    } else {
+        Every::Interval(600 * SECOND)
+    };
+
+    let ttl = dice.pick(&[12, 30, 50]) * SECOND;
+    let length = ttl + dice.span(220 * SECOND);
+    let (holder_fate, latest_start) = if dice.pick(&[true, false]) {
+        (Happening::LateReturn(dice.span(12 * SECOND)), None)
+    } else {
+        // This `--wait` ends before a standby has held back for its usual time.
+        let short_wait = length + 12 * SECOND;
+        (Happening::Crash, dice.pick(&[None, Some(short_wait)]))
+    };
+
+    let mut options = Options::new(ttl, Terms::default());
+    options.plan.runs_once = true;
+    options.longest_job = 4 * SECOND;
+    options.statuses = &[0];
+    options.is_ordinary = true;
+    let mut world = World::new(options, dice);
+    world.dice.faults_left = 0;
+    world.outage_at_first_job_end = Some(OutageAtJobEnd {
+        length,
+        holder_fate,
+    });
+
+    for _host in 0..world.dice.pick(&[2, 3, 7]) {
+        let (moment, drift) = (world.dice.span(SECOND), world.dice.pick(&DRIFTS));
+        let mut start = ScheduledStart::new(every.clone(), time_of_day(moment));
+        start.identity.job.host = world.runs.len().to_string();
+        start.policy.latest_start = latest_start;
+        let run = world.add_run(moment, drift);
+        run.wanted = run.wanted.clone().with_scheduled_start(start);
+    }
     world
 }

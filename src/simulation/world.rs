@@ -34,6 +34,8 @@ pub(super) struct Options {
     pub(super) wait_limit: WaitLimit,
     pub(super) plan: RunPlan,
     pub(super) longest_job: Duration,
+    /// The exit statuses from which each job picks its own.
+    pub(super) statuses: &'static [u8],
     /// Whether the store has a queue, like a server. Otherwise waiters poll, as on a lock file.
     pub(super) has_queue: bool,
     /// Whether the faults are mild enough that no run may end in an error.
@@ -56,6 +58,16 @@ pub(super) enum Happening {
     GuardExpires,
     Operator(Intervention),
     Outage(Duration),
+    /// This host needs so much longer than the others to reach the store after the outage.
+    LateReturn(Duration),
+}
+
+/// An outage that begins just as the first job ends.
+#[derive(Clone, Hash)]
+pub(super) struct OutageAtJobEnd {
+    pub(super) length: Duration,
+    /// What happens to that job's host meanwhile.
+    pub(super) holder_fate: Happening,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -76,6 +88,7 @@ pub(super) struct World {
     pub(super) runs: Vec<Run>,
     pub(super) memory: Memory,
     pub(super) down_until: Duration,
+    pub(super) outage_at_first_job_end: Option<OutageAtJobEnd>,
     /// The first promise that was broken.
     pub(super) broken: Option<&'static str>,
     pub(super) is_traced: bool,
@@ -91,6 +104,7 @@ impl World {
             runs: Vec::new(),
             memory: Memory::default(),
             down_until: Duration::ZERO,
+            outage_at_first_job_end: None,
             broken: None,
             is_traced: false,
         }
@@ -124,6 +138,7 @@ impl World {
             Happening::GuardExpires => self.expire(id),
             Happening::Operator(order) => self.operate(id, order),
             Happening::Outage(length) => self.down_until = self.now + length,
+            Happening::LateReturn(delay) => self.runs[id].cut_off_until = self.down_until + delay,
         }
         self.broken.is_none()
     }

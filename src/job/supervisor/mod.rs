@@ -18,6 +18,7 @@ use std::time::Duration;
 pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Note, RunPlan, Survivors};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
+use crate::lease::call::Reply;
 use crate::lease::hold::{HeldLease, ReleaseReason, Renewal, StoreRequest};
 use crate::store::End;
 use crate::system::clock::Tick;
@@ -57,6 +58,8 @@ const A_DAY: Duration = Duration::from_secs(86_400);
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after the job's first process exits to report leftovers that still hold the lock.
 const REPORT_LEFTOVERS_AFTER: Duration = Duration::from_secs(5);
+/// How many attempts to record a success fail before the user is told that dblock keeps trying.
+const FAILURES_BEFORE_NOTE: u32 = 2;
 
 #[derive(Clone, Debug, Hash)]
 enum RunPhase {
@@ -92,6 +95,10 @@ pub(crate) struct Supervisor {
     was_asked_to_stop: bool,
     /// The request to stop that only the first process has received so far.
     signal_for_the_rest: Option<Sig>,
+    /// Until when other hosts are ready to restart a scheduled job.
+    standbys_wait_until: Option<Tick>,
+    /// How often the success of such a job could not be recorded.
+    failures_to_record: u32,
 }
 
 impl Supervisor {
@@ -112,9 +119,16 @@ impl Supervisor {
             stopped_by: None,
             was_asked_to_stop: false,
             signal_for_the_rest: None,
+            standbys_wait_until: None,
+            failures_to_record: 0,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
+    }
+
+    /// Makes the run try to record a success until then, even after its lease has expired.
+    pub(crate) fn set_standby_deadline(&mut self, deadline: Option<Tick>) {
+        self.standbys_wait_until = deadline;
     }
 
     /// Returns the outcome, while the lease is being released.
@@ -221,8 +235,17 @@ impl Supervisor {
         match event {
             Event::Signal(sig) => self.on_signal(sig, now, actions),
             Event::Answer(sent, reply) => {
+                let release_error = match &reply {
+                    Reply::Released(Err(error)) | Reply::Unconfirmed(_, error) => {
+                        Some(error.to_string())
+                    }
+                    _ => None,
+                };
                 if let Some(attempt) = self.lease.on_reply(sent, reply, now) {
                     self.on_renewal(attempt, now, actions);
+                }
+                if let Some(error) = release_error {
+                    self.on_failed_release(error, now, actions);
                 }
             }
             Event::Started => self.timeout_at = self.plan.timeout.map(|timeout| now + timeout),
@@ -302,6 +325,12 @@ impl Supervisor {
                     self.stop_forwarded_at = Some(now);
                 }
             }
+            // The user has been told that Ctrl-C gives up.
+            RunPhase::Over(_)
+                if sig == Sig::Int && self.failures_to_record >= FAILURES_BEFORE_NOTE =>
+            {
+                self.lease.give_up_release(now)
+            }
             // Let the signal cut the retries short, because a lease may last for days.
             RunPhase::Over(_) if sig.asks_to_stop() => self.lease.hurry_release(),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
@@ -363,6 +392,18 @@ impl Supervisor {
                     actions.push(Action::Say(Note::RenewalsFailing(error, left)));
                 }
             }
+        }
+    }
+
+    /// Tells the user, once, why dblock has not exited after the success of a scheduled job.
+    fn on_failed_release(&mut self, error: String, now: Tick, actions: &mut Vec<Action>) {
+        let Some(deadline) = self.deadline_to_record_success() else {
+            return;
+        };
+
+        self.failures_to_record = self.failures_to_record.saturating_add(1);
+        if self.failures_to_record == FAILURES_BEFORE_NOTE && !self.lease.is_over() {
+            actions.push(Action::Say(Note::StillRecording(error, deadline - now)));
         }
     }
 
@@ -477,11 +518,24 @@ impl Supervisor {
         self.lease.begin_release(end, reason, now);
 
         if self.would_rerun_without_release(&outcome) {
-            self.lease.retry_until_expiry();
+            self.lease.retry_release_until(self.lease.expires_at());
         } else if self.was_asked_to_stop {
             self.lease.hurry_release();
         }
         self.phase = RunPhase::Over(outcome);
+
+        if let Some(deadline) = self.deadline_to_record_success() {
+            self.lease.retry_release_until(deadline);
+        }
+    }
+
+    /// If a scheduled job has succeeded, returns until when to try to record that: for as long as a
+    /// standby could run it again. That may be hours, so it does not apply once dblock has to stop.
+    fn deadline_to_record_success(&self) -> Option<Tick> {
+        if !self.is_success(self.outcome()?) || self.was_asked_to_stop {
+            return None;
+        }
+        Some(self.standbys_wait_until?.max(self.lease.expires_at()))
     }
 
     /// Returns whether the job would be repeated if the release did not arrive.

@@ -161,6 +161,8 @@ pub(crate) enum Note {
     Killing(Sig),
     /// The lease was already lost when the job had ended.
     LostBefore,
+    /// The success of a scheduled job cannot be recorded; dblock keeps trying for this long.
+    StillRecording(String, Duration),
     /// The lease could not be released; it expires after this time.
     NotReleased(String, Duration),
     /// The lease is released, but the replicas have not confirmed how the job has ended.

@@ -14,6 +14,7 @@
 
 use std::time::Duration;
 
+use super::hold_back::HoldBack;
 use super::{
     AbortReason, Acquisition, Activity, Cleanup, EXTRA_CALL_TIME, NextCall, Refusal, Step,
     WaitLimit, backoff,
@@ -130,6 +131,7 @@ impl Acquisition {
             return self.clean_up_and_end(self.refusal_for_error(error), now);
         }
 
+        self.hold_back = HoldBack::OnceStoreIsBack;
         // A long outage must not fill the list of our attempts.
         self.stray_rows.forget_oldest();
         // `retries` counts attempts that were made without a pause, and a pause follows now.

@@ -9,11 +9,13 @@
 //! | `rows.rs` | what the key's rows mean: try again, wait or give up |
 //! | `queue.rs`, `shared.rs` | waiting for a busy key; a writer that waits for readers |
 //! | `scheduled.rs`, `marks.rs` | the check-ins of `--every`; those of `--once` and `--order` |
+//! | `hold_back.rs` | a standby's pause between an outage and a restart |
 //! | `ending.rs` | deadlines, errors and cleaning up |
 //! | `parts/` | what the machine remembers |
 
 mod backoff;
 mod ending;
+mod hold_back;
 mod marks;
 mod parts;
 mod queue;
@@ -25,6 +27,7 @@ mod wanted;
 
 use std::time::Duration;
 
+use self::hold_back::HoldBack;
 use self::parts::{CheckIns, KeyView, Pending, QueueEntry, Retries, StoreContact, StrayRows};
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Grant, Holder, Owner, Request};
@@ -82,6 +85,7 @@ pub(crate) struct Acquisition {
     retries: Retries,
     stray_rows: StrayRows,
     check_ins: CheckIns,
+    hold_back: HoldBack,
 }
 
 /// The reason for giving up after the current call.
@@ -166,6 +170,7 @@ impl Acquisition {
             retries: Retries::default(),
             stray_rows: StrayRows::default(),
             check_ins: CheckIns::new(wanted.may_become_needless()),
+            hold_back: HoldBack::No,
             wanted,
         };
 
@@ -300,7 +305,9 @@ impl Acquisition {
             }
             Reply::CheckedIn(Ok(schedule)) => self.on_checked_in(*schedule, now),
             Reply::MarkChecked(Ok(mark)) => self.on_mark_checked(mark, now),
+            Reply::UnreportedRun(Ok(lease_left)) => self.on_unreported_run(lease_left, now),
             Reply::Looked(Err(error))
+            | Reply::UnreportedRun(Err(error))
             | Reply::CheckedIn(Err(error))
             | Reply::MarkChecked(Err(error))
             | Reply::Renewed(Err(error)) => self.on_store_error(error, now),
@@ -382,12 +389,16 @@ impl Acquisition {
             return self.acquire(Some(grant.slot), now);
         }
 
+        let standby_limit = self
+            .scheduled_start()
+            .map(|start| start.standby_limit(self.wanted.ttl.get()));
         Step::Granted(Granted {
             grant,
             ttl: self.wanted.ttl,
             sent,
             former: self.stray_rows.take_own(),
             waiter: self.queue.leave(),
+            standbys_wait_until: standby_limit.map(|limit| self.started + limit),
         })
     }
 

@@ -40,6 +40,11 @@ impl Acquisition {
 
     /// Makes the first call, or the first after a pause.
     pub(super) fn check_in_or_acquire(&mut self, now: Tick) -> Step {
+        self.look_for_unreported_run(now)
+            .unwrap_or_else(|| self.check_in_or_acquire_at_once(now))
+    }
+
+    pub(super) fn check_in_or_acquire_at_once(&mut self, now: Tick) -> Step {
         match self.check_ins.stage_before_attempt() {
             Some(stage) => self.check_in(stage, now),
             None => self.acquire_unless_marked(None, now),
@@ -139,7 +144,7 @@ impl Acquisition {
                 for success in holders.iter().filter(|row| row.state == State::Done) {
                     self.stray_rows.add_outdated(success);
                 }
-                self.acquire(None, now)
+                self.check_in_or_acquire(now)
             }
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
                 let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, Vec::new()));

@@ -106,6 +106,8 @@ pub(crate) struct Granted {
     pub former: Vec<Owner>,
     /// The entry in the queue, which has to be removed.
     pub waiter: Option<Owner>,
+    /// For a scheduled job, until when the other hosts are ready to restart it.
+    pub standbys_wait_until: Option<Tick>,
 }
 
 /// The reason a lock was not acquired.

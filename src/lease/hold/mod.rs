@@ -53,6 +53,8 @@ struct Releasing {
     usual_limit: Tick,
     /// Whether the release may take longer than `usual_limit`.
     may_take_longer: bool,
+    /// Until when the release is of use even if the lease has expired.
+    useful_until: Tick,
     /// When the store first refused the release.
     refused_since: Option<Tick>,
     retry_at: Option<Tick>,
@@ -65,7 +67,8 @@ impl Releasing {
     /// Returns the deadline for retrying a release that the store refuses.
     fn refusal_retry_deadline(&self, expiry: Tick, now: Tick) -> Tick {
         if self.may_take_longer {
-            expiry.min(self.refused_since.unwrap_or(now) + REFUSAL_PATIENCE)
+            let patience_ends = self.refused_since.unwrap_or(now) + REFUSAL_PATIENCE;
+            expiry.max(self.useful_until).min(patience_ends)
         } else {
             now
         }
@@ -300,6 +303,7 @@ impl HeldLease {
             | Reply::Queued(_)
             | Reply::Recorded(_)
             | Reply::ScheduleRead(_)
+            | Reply::UnreportedRun(_)
             | Reply::Skipped(_)
             | Reply::Forgot(_) => {}
         }
@@ -348,6 +352,7 @@ impl HeldLease {
             give_up: now + timeout,
             usual_limit: now + timeout,
             may_take_longer: !is_lost,
+            useful_until: now,
             refused_since: None,
             retry_at: Some(now),
             outcome_unknown: false,
@@ -355,11 +360,18 @@ impl HeldLease {
         });
     }
 
-    /// Retries the pending release until the lease expires.
-    pub(crate) fn retry_until_expiry(&mut self) {
-        let expiry = self.expires_at();
+    /// Retries the pending release at least until `deadline`.
+    pub(crate) fn retry_release_until(&mut self, deadline: Tick) {
         if let LeasePhase::Releasing(releasing) = &mut self.phase {
-            releasing.give_up = releasing.give_up.max(expiry);
+            releasing.useful_until = releasing.useful_until.max(deadline);
+            releasing.give_up = releasing.give_up.max(deadline);
+        }
+    }
+
+    /// Gives the pending release up with the next step.
+    pub(crate) fn give_up_release(&mut self, now: Tick) {
+        if let LeasePhase::Releasing(releasing) = &mut self.phase {
+            releasing.give_up = now;
         }
     }
 

@@ -50,6 +50,7 @@ pub(super) struct Runner<'a> {
     sent: Tick,
     /// Earlier attempts that may have left a row.
     former: Vec<Owner>,
+    standbys_wait_until: Option<Tick>,
     waited: Duration,
     granted_at: Tick,
     gone_at: Option<Tick>,
@@ -112,6 +113,7 @@ impl<'a> Runner<'a> {
             },
             sent: granted.sent,
             former: granted.former,
+            standbys_wait_until: granted.standbys_wait_until,
             waited,
             granted_at: clock::now(),
             gone_at: None,
@@ -162,6 +164,7 @@ impl<'a> Runner<'a> {
     /// Executes the supervisor's actions and passes it the events, until it finishes the run.
     fn supervise(&mut self) -> io::Result<(Outcome, RunResult)> {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
+        machine.set_standby_deadline(self.standbys_wait_until);
         let mut actions = VecDeque::from(first);
         loop {
             self.setup

@@ -188,3 +188,77 @@ fn a_success_that_others_would_repeat_is_retried_until_the_lease_ends() {
         ));
     }
 }
+
+/// Returns a scheduled run whose job has ended at 1 s, and whose standbys wait for 10 minutes.
+fn ended_with_standbys(status: u8) -> Supervisor {
+    let mut machine = running();
+    machine.plan.runs_once = true;
+    machine.set_standby_deadline(Some(at(600_000)));
+    let reports = vec![Event::JobEnded(Ended::Exited(status)), Event::JobGone];
+    drop(machine.handle_all(reports, at(1000)));
+    machine
+}
+
+/// Fails each release, until the run ends or `end` is reached. Returns that moment, and the notes.
+fn fail_releases(machine: &mut Supervisor, error: &StoreError, end: Tick) -> (Tick, Vec<Note>) {
+    let (mut now, mut notes) = (at(1000), Vec::new());
+    let mut event = released(Err(error.clone()));
+    while now < end {
+        let actions = machine.step(event, now);
+        event = Event::Timer;
+        for action in actions {
+            match action {
+                Action::Release(_) => event = released(Err(error.clone())),
+                Action::Say(note) => notes.push(note),
+                Action::Finish(_) => return (now, notes),
+                _ => {}
+            }
+        }
+        if matches!(event, Event::Timer) {
+            now = machine.wake_at().expect("a moment");
+        }
+    }
+    (now, notes)
+}
+
+#[test]
+fn a_scheduled_success_is_retried_while_the_standbys_wait_and_says_so_once() {
+    let (end, notes) = fail_releases(&mut ended_with_standbys(0), &unavailable(), at(700_000));
+    assert_eq!(end, at(600_000));
+    assert!(
+        matches!(notes[..], [Note::StillRecording(..), Note::NotReleased(..)]),
+        "{notes:?}"
+    );
+
+    let (end, notes) = fail_releases(&mut ended_with_standbys(1), &unavailable(), at(700_000));
+    assert_eq!(end, at(8200));
+    assert!(matches!(notes[..], [Note::NotReleased(..)]), "{notes:?}");
+}
+
+#[test]
+fn a_refused_login_is_retried_for_a_minute_although_the_lease_has_expired() {
+    let refusal = StoreError::Denied("1045".into());
+    let (end, _) = fail_releases(&mut ended_with_standbys(0), &refusal, at(700_000));
+    assert_eq!(end, at(61_000));
+}
+
+#[test]
+fn a_signal_ends_the_retries_of_a_scheduled_success() {
+    // At first, only Ctrl-C cuts the usual time for a release short.
+    for (sig, moment, ends_at_once) in [
+        (Sig::Int, 3000, true),
+        (Sig::Term, 3000, false),
+        (Sig::Term, 100_000, true),
+        (Sig::Hup, 100_000, true),
+    ] {
+        let mut machine = ended_with_standbys(0);
+        let (now, _) = fail_releases(&mut machine, &unavailable(), at(moment));
+        let finish = Action::Finish(Outcome::Ended(Ended::Exited(0)));
+
+        let actions = machine.step(Event::Signal(sig), now);
+        assert_eq!(actions.contains(&finish), ends_at_once, "{sig:?}");
+        if !ends_at_once {
+            assert!(machine.step(Event::Timer, at(8200)).contains(&finish));
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! A scheduled job that succeeds during an outage is not run again, although its lease expires.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
+
+use crate::support::fleet::{Fleet, due_half_a_day_ago};
+use crate::support::proxy::Proxy;
+use crate::support::pty::{DASH, Terminal};
+use crate::support::running::Running;
+use crate::support::server::Server;
+use crate::support::store::{Gate, TestStore};
+use crate::support::wait;
+
+const TTL: Duration = Duration::from_secs(9);
+
+/// Hosts with one daily job, which runs until its gate opens.
+struct Hosts<'a> {
+    fleet: &'a Fleet<'a>,
+    every: String,
+    gate: Gate,
+}
+
+impl<'a> Hosts<'a> {
+    fn new(fleet: &'a Fleet<'a>) -> Self {
+        Self {
+            fleet,
+            every: due_half_a_day_ago(),
+            gate: fleet.store.gate(),
+        }
+    }
+
+    fn start(&self, url: &str) -> Running {
+        let job = format!("echo $$; echo run >>$RUNS; {}", self.gate.wait());
+        let options = format!("{} --ttl {}", self.every, TTL.as_secs());
+        let line = format!("dblock run --key $K {options} -- sh -c \"$JOB\"");
+        let call = self.fleet.shell(&line).env("DBLOCK_URL", url);
+        call.env("JOB", job)
+            .env("RUNS", self.fleet.store.file("runs"))
+            .start()
+    }
+
+    fn runs(&self) -> usize {
+        let runs = fs::read_to_string(self.fleet.store.file("runs"));
+        runs.expect("a run").lines().count()
+    }
+
+    /// Starts a holder and a standby, begins the outage, and lets the job succeed. Returns both once
+    /// the lease has expired.
+    fn succeed_during(&self, urls: [&str; 2], begin_outage: impl FnOnce()) -> [Running; 2] {
+        let mut holder = self.start(urls[0]);
+        let job = holder.job();
+        let standby = self.start(urls[1]);
+        self.fleet.wait_for_waiters(1);
+
+        begin_outage();
+        let expiry = Instant::now() + TTL + Duration::from_secs(2);
+        self.gate.open();
+        wait::until("the job to end, and its lease to expire", || {
+            wait::check(!job.is_alive() && Instant::now() > expiry, holder.facts())
+        });
+        [holder, standby]
+    }
+
+    #[track_caller]
+    fn assert_one_success(&self, hosts: [Running; 2]) {
+        for host in hosts {
+            host.wait().code(0).quiet();
+        }
+        assert_eq!(self.runs(), 1);
+        self.fleet.dblock("status --check $K").code(0);
+    }
+}
+
+/// Puts a proxy in front of a fleet's only server, and returns the URL that leads through it.
+fn through_a_proxy(fleet: &Fleet) -> (String, Proxy) {
+    let (before, after) = fleet.url.split_once("127.0.0.1:").expect("a host");
+    let rest = after.trim_start_matches(|c: char| c.is_ascii_digit());
+    let port = after[..after.len() - rest.len()].parse().expect("a port");
+    let proxy = Proxy::start(port);
+    (format!("{before}127.0.0.1:{}{rest}", proxy.port()), proxy)
+}
+
+fn the_standby_is_back_first(fleet: &Fleet) {
+    let hosts = Hosts::new(fleet);
+    let [(holder_url, holder_link), (standby_url, standby_link)] =
+        [(); 2].map(|()| through_a_proxy(fleet));
+    let running = hosts.succeed_during([&holder_url, &standby_url], || {
+        holder_link.refuse();
+        standby_link.refuse();
+    });
+
+    let before = standby_link.round_trips();
+    standby_link.pass();
+    wait::until("the standby to reach the store", || {
+        wait::check(standby_link.round_trips() > before + 3, running[1].facts())
+    });
+    holder_link.pass();
+    hosts.assert_one_success(running);
+}
+
+mod the_job_runs_once_although_the_standby_is_back_first {
+    use super::*;
+
+    #[test]
+    fn on_server() {
+        the_standby_is_back_first(&Fleet::on(TestStore::on_one_server()));
+    }
+
+    #[test]
+    fn postgres() {
+        the_standby_is_back_first(&Fleet::postgres());
+    }
+
+    #[test]
+    fn etcd() {
+        the_standby_is_back_first(&Fleet::etcd());
+    }
+
+    #[test]
+    fn redis() {
+        the_standby_is_back_first(&Fleet::redis(1));
+    }
+
+    #[test]
+    fn zookeeper() {
+        the_standby_is_back_first(&Fleet::zookeeper());
+    }
+}
+
+/// The server answers reads all the time, and that must not use up the standby's 15 seconds.
+#[test]
+fn slow_the_standby_holds_back_from_when_the_server_accepts_writes_again() {
+    let server = Server::start();
+    let fleet = Fleet::on(TestStore::on(&server));
+    let hosts = Hosts::new(&fleet);
+    let [holder, standby] = hosts.succeed_during([&fleet.url; 2], || {
+        server.execute("SET GLOBAL read_only = 1");
+    });
+
+    holder.signal(SIGSTOP);
+    holder.process().wait_until_stopped();
+    let frozen_at = Instant::now();
+    let wait_for_second = |second| {
+        wait::until("time to pass", || {
+            wait::check(frozen_at.elapsed().as_secs() >= second, standby.facts())
+        });
+    };
+    wait_for_second(10);
+    server.execute("SET GLOBAL read_only = 0");
+    wait_for_second(21);
+
+    holder.signal(SIGCONT);
+    hosts.assert_one_success([holder, standby]);
+}
+
+#[test]
+fn slow_the_standby_restarts_the_job_after_15_seconds_if_its_host_has_died() {
+    let fleet = Fleet::on(TestStore::on_one_server());
+    let hosts = Hosts::new(&fleet);
+    let (url, link) = through_a_proxy(&fleet);
+    let [holder, standby] = hosts.succeed_during([&url; 2], || link.refuse());
+    holder.signal(SIGKILL);
+    holder.wait().signal(SIGKILL);
+
+    let back_at = Instant::now();
+    link.pass();
+    standby.wait_within(wait::LIMIT * 2).code(0);
+    assert!(back_at.elapsed() >= Duration::from_secs(15));
+    assert_eq!(hosts.runs(), 2);
+}
+
+#[test]
+fn a_terminal_says_why_dblock_keeps_running_and_ctrl_c_ends_that() {
+    const CTRL_C: u8 = 3;
+
+    let store = TestStore::on_one_server();
+    let (url, link) = store.proxy();
+    let gate = store.gate();
+    let job = store.file("job");
+    fs::write(&job, format!("echo started; {}", gate.wait())).expect("a script");
+
+    let mut terminal = Terminal::with(&store, DASH);
+    let job = job.display();
+    terminal.line(&format!(
+        "DBLOCK_URL='{url}' dblock run --key k --every 1d -- sh {job}"
+    ));
+    terminal.expect("started");
+    link.refuse();
+    gate.open();
+
+    terminal.expect("has finished, but");
+    terminal.key(CTRL_C);
+    terminal.expect("could not be released");
+    terminal.prompt();
+    assert_eq!(terminal.status(), 0);
+}
