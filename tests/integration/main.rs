@@ -85,6 +85,8 @@ mod store {
     mod zookeeper;
 }
 mod lease {
+    mod failover;
+    mod late_success;
     mod loss;
     mod revocation;
     mod slow_logins;

@@ -160,7 +160,8 @@ impl Player<'_> {
                         self.call(Call::Forget(granted.grant.key.clone(), vec![waiter]));
                     }
                     let plan = process.dblock.accept_grant(&machine);
-                    let (supervisor, actions) = Supervisor::begin(plan, granted.sent, now);
+                    let (mut supervisor, actions) = Supervisor::begin(plan, granted.sent, now);
+                    supervisor.set_standby_deadline(granted.standbys_wait_until);
                     return self.supervise(process, Box::new(supervisor), granted, actions);
                 }
                 Step::End(refusal) => {
