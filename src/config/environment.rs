@@ -187,6 +187,14 @@ pub(crate) fn state_directories() -> Vec<PathBuf> {
     directories
 }
 
+/// Returns the shell that `flock -c` would start in the job.
+pub(crate) fn login_shell() -> String {
+    match variable("SHELL") {
+        Some(shell) if !shell.is_empty() => shell.to_string_lossy().into_owned(),
+        _ => "/bin/sh".to_owned(),
+    }
+}
+
 /// Returns the `PATH` that the job will have.
 pub(crate) fn search_path() -> Option<OsString> {
     variable("PATH")

@@ -9,7 +9,12 @@ use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::Key;
 use crate::masking::without_passwords;
+use crate::script::verdict::{FailedStep, Failure};
 use crate::system::processes::Ended;
+
+const STEP_FAILED: &str = " failed: its step ";
+const EXITED_WITH: &str = " exited with ";
+const NOT_REDIRECTED: &str = " was not started, because a redirection failed";
 
 /// Explains an outcome that the exit status alone does not.
 pub(crate) fn explain_outcome(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
@@ -54,9 +59,29 @@ pub(crate) fn explain_cut_short_despite_exit_0(key: &Key) -> String {
 }
 
 /// Explains why a script that has ended well is no success.
-pub(crate) fn explain_failed_step(key: &Key, step: &str, status: u8) -> String {
-    let step = without_passwords(step);
-    format!("the job under \"{key}\" failed: its step {step} exited with {status}")
+pub(crate) fn explain_failed_step(key: &Key, step: &FailedStep) -> String {
+    let name = without_passwords(&step.name);
+    let what = match step.failure {
+        Failure::Exited(status) => format!("{EXITED_WITH}{status}"),
+        Failure::Redirection => NOT_REDIRECTED.to_owned(),
+    };
+    format!("the job under \"{key}\"{STEP_FAILED}{name}{what}")
+}
+
+/// Returns the step that a stored reason blames, if [`explain_failed_step`] has written it.
+pub(crate) fn failed_step_in(reason: &str, key: &Key) -> Option<FailedStep> {
+    let step = reason.strip_prefix(&format!("the job under \"{key}\"{STEP_FAILED}"))?;
+    let (name, failure) = match step.strip_suffix(NOT_REDIRECTED) {
+        Some(name) => (name, Failure::Redirection),
+        None => {
+            let (name, status) = step.rsplit_once(EXITED_WITH)?;
+            (name, Failure::Exited(status.parse().ok()?))
+        }
+    };
+    Some(FailedStep {
+        name: name.to_owned(),
+        failure,
+    })
 }
 
 /// Returns a stored reason for a place that shows the key next to it.

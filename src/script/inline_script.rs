@@ -4,9 +4,12 @@
 //! the options and the syntax that `shell.rs` reads as the shells do.
 
 use super::shell::{self, ShellToken, TokenKind, redirects_as_in_bash};
-use super::steps::is_among;
+use super::steps::{ShellCall, is_among, launched_command};
 
 const SHELLS: &str = "ash bash dash sh";
+
+/// These start their command as the same user, and do not care about its arguments.
+const PLAIN_LAUNCHERS: &str = "env exec flock ionice nice timeout";
 
 /// The options that affect neither how a script is parsed, nor whether it may write to a file.
 const KNOWN_FLAGS: &str = "Cacefloux";
@@ -25,6 +28,7 @@ pub(crate) struct InlineScript<'a> {
     pub text: &'a str,
     pub has_errexit: bool,
     pub has_pipefail: bool,
+    pub has_nounset_or_xtrace: bool,
 }
 
 impl<'a> InlineScript<'a> {
@@ -32,8 +36,7 @@ impl<'a> InlineScript<'a> {
     pub(crate) fn find(words: &[&'a str]) -> Option<Self> {
         let is_applet = file_name(words.first()?) == "busybox";
         let mut position = usize::from(is_applet);
-        let length: usize = words.iter().map(|word| word.len() + 1).sum();
-        if !is_among(SHELLS, file_name(words.get(position)?)) || length > BYTES_MAX {
+        if !is_among(SHELLS, file_name(words.get(position)?)) {
             return None;
         }
 
@@ -65,7 +68,59 @@ impl<'a> InlineScript<'a> {
             text,
             has_errexit: flags.contains('e') || names.contains(&"errexit"),
             has_pipefail: names.contains(&"pipefail"),
+            has_nounset_or_xtrace: flags.contains(['u', 'x'])
+                || names.iter().any(|name| is_among("nounset xtrace", name)),
         })
+    }
+
+    /// Like [`Self::find`], but also behind `nice` and the like, and in `flock FILE -c SCRIPT`.
+    /// That starts the `login_shell`, which may be unknown.
+    pub(crate) fn find_behind_launchers(
+        words: &'a [ShellToken],
+        login_shell: Option<&'a str>,
+    ) -> Option<Self> {
+        let mut rest = words;
+        while let Some(first) = rest.first() {
+            if first.is_assignment() {
+                rest = &rest[1..];
+            } else if is_among(PLAIN_LAUNCHERS, first.file_name()) {
+                rest = launched_command(rest)?;
+            } else {
+                break;
+            }
+
+            if let [option, script] = rest
+                && first.file_name() == "flock"
+                && is_among("-c --command", &option.text)
+            {
+                return Some(Self {
+                    position: words.len() - 1,
+                    ..Self::find(&[login_shell?, "-c", &script.text])?
+                });
+            }
+        }
+
+        let texts: Vec<_> = rest.iter().map(|word| &*word.text).collect();
+        let mut script = Self::find(&texts)?;
+        script.position += words.len() - rest.len();
+        Some(script)
+    }
+
+    /// Returns the script of any shell, read as if that were one of the known ones. Its position is
+    /// not set.
+    pub(crate) fn from_call(call: &'a ShellCall) -> Self {
+        Self {
+            shell: &call.program.text,
+            position: 0,
+            text: &call.script.text,
+            has_errexit: call.has_errexit(),
+            has_pipefail: call.has_option("pipefail"),
+            has_nounset_or_xtrace: false,
+        }
+    }
+
+    pub(crate) fn is_bash(&self) -> bool {
+        file_name(self.shell) == "bash"
     }
 
     /// Returns the script's tokens, unless the shell may split it in another way.
@@ -73,7 +128,8 @@ impl<'a> InlineScript<'a> {
         let text = self.text.trim_end_matches('\n');
         // Within bash's `$'…'`, a backslash escapes a quote.
         let has_escaped_quote = text.contains("$'") && text.contains("\\'");
-        if text.contains('\n') || text.contains("$[") || has_escaped_quote {
+        if text.len() > BYTES_MAX || text.contains('\n') || text.contains("$[") || has_escaped_quote
+        {
             return None;
         }
 

@@ -4,9 +4,12 @@
 //! |---|---|
 //! | `shell.rs`, `syntax.rs`, `steps.rs` | the words and operators of a command; its structure; the programs that it starts |
 //! | `inline_script.rs` | the script in the arguments of `sh -c`, if it can be read for certain |
+//! | `words.rs`, `dispatchers.rs` | the lists of tests and the like; the commands that only start a framework's tasks |
 //! | `redirections.rs` | where a command sends its output |
-//! | `roles.rs` | which of a command's programs is the job |
 //! | `requests.rs` | whether a request with curl or wget is more than a ping |
+//! | `verdict/` | whether a script has worked |
+//! | `skips.rs` | what the rest of a line does on a host that skips the job |
+//! | `roles.rs`, `nesting.rs` | for advice only: which program seems to be the job; the scripts and groups around it |
 
 pub(crate) mod dispatchers;
 pub(crate) mod inline_script;
@@ -19,3 +22,4 @@ pub(crate) mod skips;
 pub(crate) mod steps;
 pub(crate) mod syntax;
 pub(crate) mod verdict;
+mod words;

@@ -1,6 +1,5 @@
 //! The scripts and groups around a job, from the outermost one inwards.
 
-use super::inline_script::InlineScript;
 use super::roles::does_work;
 use super::shell::{self, ShellToken};
 use super::steps::{ShellStep, parse_shell_call, parse_steps};
@@ -9,18 +8,12 @@ use super::syntax::{self, AndOr, Command, CommandKind};
 /// How many scripts and groups may enclose a command that is looked at.
 const DEPTH_MAX: usize = 3;
 
-/// A list of commands, with the settings of the shell that runs it.
+/// A list of commands.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Script<'a> {
     pub list: &'a [AndOr<'a>],
     /// The number of scripts and groups around its commands.
     depth: usize,
-    /// The word before `-c`, or an empty text for the shell of cron.
-    pub shell: &'a str,
-    /// The number of `sh -c` around its commands.
-    pub shells: usize,
-    pub has_pipefail: bool,
-    pub has_errexit: bool,
     /// Whether an `|| true` follows it.
     pub is_failure_ignored: bool,
 }
@@ -39,41 +32,16 @@ pub(crate) fn find_in_scripts<T>(
 }
 
 impl<'a> Script<'a> {
-    /// Returns the whole script of `sh -c`.
-    pub(crate) fn from_inline(inline: &InlineScript<'_>, list: &'a [AndOr<'a>]) -> Self {
-        let script = Self {
-            list,
-            has_pipefail: inline.has_pipefail,
-            has_errexit: inline.has_errexit,
-            ..Self::default()
-        };
-        script.with_own_options()
-    }
-
-    /// Adds the options that the script turns on with `set`.
-    fn with_own_options(mut self) -> Self {
-        for set in self.steps().filter(|step| step.is_one_of("set")) {
-            self.has_errexit |= set.arguments().any(is_errexit_option);
-            self.has_pipefail |= set.arguments().any(|word| word == "pipefail");
-        }
-        self
-    }
-
     fn find<T>(self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
-        let script = self.with_own_options();
-        look(script).or_else(|| script.find_inside(look))
+        look(self).or_else(|| self.find_inside(look))
     }
 
     /// Returns the script of a list within one of this script's parts.
-    pub(crate) fn enter<'b>(self, and_or: &AndOr<'_>, list: &'b [AndOr<'b>]) -> Script<'b>
-    where
-        'a: 'b,
-    {
+    fn enter<'b>(self, and_or: &AndOr<'_>, list: &'b [AndOr<'b>]) -> Script<'b> {
         Script {
             list,
             depth: self.depth + 1,
             is_failure_ignored: !self.failure_is_not_ignored(and_or),
-            ..self
         }
     }
 
@@ -90,14 +58,7 @@ impl<'a> Script<'a> {
                 let call = parse_shell_call(command.tokens)?;
                 let tokens = shell::tokenize(&call.script.text)?;
                 let list = syntax::parse(&tokens)?;
-                let script = Script {
-                    shell: &call.program.text,
-                    shells: self.shells + 1,
-                    has_pipefail: call.has_option("pipefail"),
-                    has_errexit: call.has_errexit(),
-                    ..self.enter(and_or, &list)
-                };
-                script.find(look)
+                self.enter(and_or, &list).find(look)
             }
             CommandKind::Compound(_) => None,
         }
@@ -106,7 +67,7 @@ impl<'a> Script<'a> {
     /// Returns the first command that does more than prepare, and the part of the list that has it.
     pub(crate) fn first_working_command(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
         let and_or = self.list.iter().find(|part| has_work(part.tokens))?;
-        let command = commands(and_or).find(|command| has_work(command.tokens))?;
+        let command = and_or.commands().find(|command| has_work(command.tokens))?;
         Some((and_or, command))
     }
 
@@ -123,18 +84,6 @@ impl<'a> Script<'a> {
             .iter()
             .flat_map(|and_or| parse_steps(and_or.tokens))
     }
-}
-
-/// As in `set -o errexit` and `set -eu`.
-fn is_errexit_option(word: &str) -> bool {
-    word == "errexit" || (word.starts_with('-') && word.contains('e'))
-}
-
-pub(crate) fn commands<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a Command<'a>> {
-    and_or
-        .pipelines
-        .iter()
-        .flat_map(|pipeline| &pipeline.commands)
 }
 
 pub(crate) fn has_work(tokens: &[ShellToken]) -> bool {

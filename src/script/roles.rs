@@ -1,19 +1,12 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
+//!
+//! These are guesses, so they serve only advice. `verdict/work.rs` decides for a run.
 
 use super::requests::transfers_file;
 use super::shell::ShellToken;
 use super::steps::{ShellStep, is_among};
-
-/// Programs whose status 1 is an answer, and no failure.
-pub(crate) const FILTERS: [&str; 6] = ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
-
-/// Commands that only a shell has, or that it has in a version of its own.
-const BUILT_IN: &str = "! . : alias builtin case cd command declare echo eval exec exit export for \
-     function if kill let local printf pwd read set source test time trap type ulimit umask unset \
-     until wait while";
-
-/// The programs that only pass a message on.
-const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
+pub(crate) use super::words::FILTERS;
+use super::words::{BUILT_IN, MESSENGERS, TESTS};
 
 const ROLES_OF_HOST: &str = "leader master primary";
 
@@ -53,7 +46,6 @@ pub(crate) fn role_of_step(step: &ShellStep) -> Role {
 }
 
 pub(crate) fn is_test(step: &ShellStep) -> bool {
-    const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
     step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step, "is")
 }
 

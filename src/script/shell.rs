@@ -32,6 +32,16 @@ pub(crate) enum TokenKind {
 }
 
 impl ShellToken {
+    /// Returns a word that has been through its shell already, such as an argument of dblock.
+    pub(crate) fn from_word(word: &str) -> Self {
+        Self {
+            span: 0..0,
+            text: word.to_owned(),
+            kind: TokenKind::Literal,
+            descriptor: None,
+        }
+    }
+
     pub(crate) fn is_word(&self) -> bool {
         matches!(self.kind, TokenKind::Literal | TokenKind::Expanded)
     }
@@ -86,6 +96,41 @@ pub(crate) fn redirects_as_in_bash(token: &ShellToken) -> bool {
 /// Returns whether a word, whose quotes are gone, has a character with which a substitution begins.
 pub(crate) fn may_have_substitution(word: &str) -> bool {
     word.contains(['$', '`', '{'])
+}
+
+/// Returns whether some tokens use the status of the command before them.
+pub(super) fn reads_status(tokens: &[ShellToken]) -> bool {
+    mentions_any(tokens, &["$?", "${?", "PIPESTATUS"])
+}
+
+/// Returns whether the shell may expand one of these texts.
+pub(super) fn mentions_any(tokens: &[ShellToken], texts: &[&str]) -> bool {
+    tokens
+        .iter()
+        .filter(|token| token.has_substitution())
+        .any(|token| texts.iter().any(|text| token.text.contains(text)))
+}
+
+/// Returns whether the word that is written as `source` always has the text that [`tokenize`] gives it.
+pub(super) fn is_constant(source: &str) -> bool {
+    let mut letters = source.chars();
+    let mut quote = None;
+    while let Some(c) = letters.next() {
+        match (quote, c) {
+            (None, '\'' | '"') => quote = Some(c),
+            (Some(open), _) if open == c => quote = None,
+            (None | Some('"'), '\\') => {
+                // Before any other character, double quotes keep the backslash.
+                let is_special = letters.next().is_some_and(|next| "$`\"\\".contains(next));
+                if quote.is_some() && !is_special {
+                    return false;
+                }
+            }
+            (None | Some('"'), '$' | '`') | (None, '*' | '?' | '[' | '~' | '{') => return false,
+            _ => {}
+        }
+    }
+    true
 }
 
 /// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.

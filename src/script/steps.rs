@@ -340,7 +340,7 @@ fn collect_steps(
     }
 }
 
-fn without_redirections(command: &[ShellToken]) -> Vec<ShellToken> {
+pub(super) fn without_redirections(command: &[ShellToken]) -> Vec<ShellToken> {
     words_of(command).into_iter().cloned().collect()
 }
 
@@ -356,6 +356,15 @@ fn words_of(command: &[ShellToken]) -> Vec<&ShellToken> {
         }
     }
     words
+}
+
+/// Returns what follows a launcher's own arguments, if the words begin with a launcher.
+pub(super) fn launched_command(words: &[ShellToken]) -> Option<&[ShellToken]> {
+    let (first, rest) = words.split_first()?;
+    let launcher = LAUNCHERS
+        .iter()
+        .find(|launcher| is_among(launcher.names, first.file_name()))?;
+    Some(launcher.command(rest))
 }
 
 fn without_launchers<'a>(starters: &Starters, mut words: &'a [ShellToken]) -> &'a [ShellToken] {

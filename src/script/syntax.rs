@@ -45,11 +45,42 @@ pub(crate) enum CommandKind<'t> {
     Simple,
     /// `{ LIST; }` or `( LIST )`
     Group(Vec<AndOr<'t>>),
-    /// `if`, `case` or a loop, with the tokens after each of its `then`, `else` and `do`.
-    Compound(Vec<&'t [ShellToken]>),
+    /// `if`, `case` or a loop.
+    Compound(Vec<Section<'t>>),
 }
 
-impl Pipeline<'_> {
+/// A list within a compound command. It has not been parsed.
+#[derive(Debug)]
+pub(crate) struct Section<'t> {
+    pub kind: SectionKind,
+    /// Not empty.
+    pub tokens: &'t [ShellToken],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SectionKind {
+    /// After `if`, `elif`, `while` or `until`.
+    Condition,
+    /// After `then`, `else` or a pattern of `case`.
+    Branch,
+    LoopBody,
+}
+
+impl<'t> AndOr<'t> {
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &Command<'t>> {
+        self.pipelines
+            .iter()
+            .flat_map(|pipeline| &pipeline.commands)
+    }
+}
+
+impl<'t> Pipeline<'t> {
+    /// Returns the tokens from the pipe after the command at this position, if there is one.
+    pub(crate) fn tokens_after(&self, position: usize) -> &'t [ShellToken] {
+        let end = span_of(self.commands[position].tokens).end;
+        &self.tokens[self.tokens.partition_point(|token| token.span.start < end)..]
+    }
+
     /// Returns whether it begins with `!`.
     pub(crate) fn is_negated(&self) -> bool {
         is_reserved(&self.tokens[0], "!")
@@ -160,24 +191,39 @@ impl<'t> Parser<'t> {
         Some(Command { tokens, kind })
     }
 
-    /// Goes on to the word that ends the compound command which begins here. Returns its bodies.
-    fn skip_compound(&mut self) -> Option<Vec<&'t [ShellToken]>> {
-        let mut bodies = Vec::new();
-        let mut body_start = None;
+    /// Goes on to the word that ends the compound command which begins here.
+    fn skip_compound(&mut self) -> Option<Vec<Section<'t>>> {
+        let is_case = is_reserved(self.peek()?, "case");
+        let mut sections = Vec::new();
+        // The kind of the current section, and where it starts.
+        let mut current = None;
         let mut open = 0;
         // A word is reserved only where a command may begin: `echo done` ends no loop.
         let mut expects_command = true;
         loop {
             let token = self.take_if(|_| true)?;
-            if expects_command && open == 1 {
-                if is_reserved(token, "done elif else fi")
-                    && let Some(start) = body_start.take()
-                {
-                    bodies.push(&self.tokens[start..self.at - 1]);
-                }
-                if is_reserved(token, "do else then") {
-                    body_start = Some(self.at);
-                }
+            let is_keyword = |words| expects_command && is_reserved(token, words);
+            let ends_section =
+                is_keyword("do done elif else esac fi then") || token.is_operator_in(&[";;"]);
+            if open == 1
+                && ends_section
+                && let Some((kind, start)) = current.take()
+                && start < self.at - 1
+            {
+                let tokens = &self.tokens[start..self.at - 1];
+                sections.push(Section { kind, tokens });
+            }
+
+            let ends_pattern = is_case && current.is_none() && token.is_operator_in(&[")"]);
+            let next = match open {
+                0 if is_keyword("if until while") => Some(SectionKind::Condition),
+                1 if is_keyword("elif") => Some(SectionKind::Condition),
+                1 if is_keyword("else then") || ends_pattern => Some(SectionKind::Branch),
+                1 if is_keyword("do") => Some(SectionKind::LoopBody),
+                _ => None,
+            };
+            if let Some(kind) = next {
+                current = Some((kind, self.at));
             }
 
             if expects_command && is_reserved(token, COMPOUND_BEGINNINGS) {
@@ -186,7 +232,7 @@ impl<'t> Parser<'t> {
                 open -= 1;
             }
             if open == 0 {
-                return Some(bodies);
+                return Some(sections);
             }
 
             expects_command =

@@ -246,12 +246,11 @@ fn the_alert_layer_and_its_words_are_pure() {
 /// A run and `--check` have to reach the same verdict from the same text.
 #[test]
 fn the_script_layer_is_pure() {
-    const ALLOWED: [&str; 5] = [
+    const ALLOWED: [&str; 4] = [
         "crate::script::",
         "crate::system::shell::skip_substitution",
         "nix::libc::SIGPIPE",
         "std::ops::",
-        "std::ptr::eq",
     ];
     let mut modules = Modules::of_dblock().0;
     modules.retain(|module, _| layer(module) == "script");
@@ -263,6 +262,17 @@ fn the_script_layer_is_pure() {
             let is_allowed = ALLOWED.iter().any(|start| path.starts_with(start));
             assert!(!is_outside || is_allowed, "{module} uses {path}");
         }
+    }
+}
+
+/// A guess may give advice, but never decides whether a job has worked.
+#[test]
+fn the_verdict_on_a_script_uses_no_guess() {
+    for (from, to) in Modules::of_dblock().imports() {
+        let is_advice = ["crate::script::roles", "crate::script::nesting"].contains(&&*to);
+        let decides =
+            from.starts_with("crate::script::verdict") || from.starts_with("crate::commands::run");
+        assert!(!(decides && is_advice), "{from} imports from {to}");
     }
 }
 

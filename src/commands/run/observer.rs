@@ -1,12 +1,7 @@
 //! Learns the status of the steps that a job's script hides, such as `dump` in `dump | gzip`.
 //!
-//! The shell gets the script with each such step wrapped, so that a failure is appended to a file in
-//! dblock's memory. The script must not be able to tell:
-//!
-//! - It opens the file through `/proc` for each note, so no descriptor is taken or inherited.
-//! - A wrapper sets no variable, defines no function, and ends with the step's own status.
-//! - A step stays in its shell process, and is never put before `||`, which would turn `set -e` off
-//!   in a step that is a shell function.
+//! The shell gets the script as `script/verdict/` has wrapped it. The wrappers append their notes to
+//! a file in dblock's memory, which they open through `/proc`.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -19,9 +14,9 @@ use nix::unistd::getpid;
 use super::spec::RunSpec;
 use crate::config;
 use crate::job::child::find_program;
-use crate::job::outcome::{AcceptedStatuses, Outcome};
+use crate::job::outcome::Outcome;
 use crate::job::supervisor::Leftovers;
-use crate::script::verdict::observed::{Observation, ObservedStep, StepShell};
+use crate::script::verdict::{FailedStep, Observation, Setting};
 use crate::system::processes::Ended;
 use crate::system::shell;
 
@@ -30,17 +25,10 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub(super) struct Observer {
     /// The job's arguments, with the wrapped script.
     arguments: Vec<String>,
-    steps: Vec<ObservedStep>,
-    accepted: AcceptedStatuses,
-    /// Gets a line for each failure: the step's number and its status.
+    observation: Observation,
     file: File,
     /// What has been read from the file.
     notes: String,
-}
-
-pub(super) struct FailedStep {
-    pub name: String,
-    pub status: u8,
 }
 
 impl Observer {
@@ -53,22 +41,25 @@ impl Observer {
 
         let words = spec.command.iter().map(|word| word.to_str());
         let words: Vec<_> = words.collect::<Option<_>>()?;
-        let Observation {
-            position, steps, ..
-        } = Observation::plan(&words, period <= MINUTE, &is_dash)?;
-        if steps.is_empty() {
-            return None;
-        }
+        let accepted: Vec<_> = (1..=u8::MAX)
+            .filter(|&status| (spec.plan.accepted).contains(&Outcome::Ended(Ended::Exited(status))))
+            .collect();
+        let setting = Setting {
+            is_minutely: period <= MINUTE,
+            accepted: &accepted,
+            login_shell: &config::login_shell(),
+            is_dash: &is_dash,
+        };
+        let observation = Observation::plan(&words, &setting)?;
 
         let file = File::from(memfd_create("dblock-steps", MFdFlags::MFD_CLOEXEC).ok()?);
         let path = format!("/proc/{}/fd/{}", getpid(), file.as_raw_fd());
         let mut arguments: Vec<_> = words[1..].iter().map(|&word| word.to_owned()).collect();
-        arguments[position - 1] = wrap_steps(words[position], &steps, &path);
+        arguments[observation.position - 1] = observation.wrapped_script(&path);
 
         Some(Self {
             arguments,
-            steps,
-            accepted: spec.plan.accepted,
+            observation,
             file,
             notes: String::new(),
         })
@@ -81,58 +72,11 @@ impl Observer {
     /// Returns the first failure that counts. Call this when the job's last process has ended.
     pub(super) fn first_failure(&mut self) -> Option<FailedStep> {
         self.file.read_to_string(&mut self.notes).ok();
-        self.notes.lines().find_map(|note| self.failure_in(note))
-    }
-
-    fn failure_in(&self, note: &str) -> Option<FailedStep> {
-        let (number, status) = note.split_once(' ')?;
-        let step = self.steps.get(number.parse::<usize>().ok()?)?;
-        let status: u8 = status.parse().ok()?;
-
-        let is_accepted = self
-            .accepted
-            .is_success(&Outcome::Ended(Ended::Exited(status)));
-        if is_accepted || step.harmless_statuses.contains(&status.into()) {
-            return None;
-        }
-        Some(FailedStep {
-            name: step.name.clone(),
-            status,
-        })
+        self.observation.first_failure(&self.notes)
     }
 }
 
 fn is_dash(name: &str) -> bool {
     find_program(name.as_ref(), config::search_path().as_deref())
         .is_some_and(|file| shell::is_dash(&file))
-}
-
-fn wrap_steps(script: &str, steps: &[ObservedStep], path: &str) -> String {
-    let mut wrapped = script.to_owned();
-    for (number, step) in steps.iter().enumerate().rev() {
-        let wrapper = wrap_step(&script[step.span.clone()], number, step.shell, path);
-        wrapped.replace_range(step.span.clone(), &wrapper);
-    }
-    wrapped
-}
-
-fn wrap_step(step: &str, number: usize, shell: StepShell, path: &str) -> String {
-    // The shell expands each `$?` before `eval` runs anything. `2>/dev/null` hides the wrapper from
-    // `set -x`, and `&& :` keeps it clear of `set -e`.
-    let note_after = |preparation: &str| {
-        format!(
-            "{{ eval \"{preparation}case $? in 0) ;; *) echo {number} $? >>{path} || :; \
-             (exit $?) && :;; esac\"; }} 2>/dev/null"
-        )
-    };
-    let note = note_after("");
-    let trap = format!("{{ trap '{note}' EXIT; }} 2>/dev/null");
-
-    match shell {
-        StepShell::Continues => format!("{{ {step}; {note}; }}"),
-        StepShell::Own => format!("{{ {trap}; {step}; }}"),
-        StepShell::SharedWithErrexit => {
-            format!("{{ {trap}; {step}; {}; }}", note_after("trap - EXIT; "))
-        }
-    }
 }

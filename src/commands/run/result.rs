@@ -2,7 +2,6 @@
 
 use nix::libc;
 
-use super::observer::FailedStep;
 use super::spec::RunSpec;
 use crate::commands::local::daily_mail::{MailRole, REMARK};
 use crate::exit::{Exit, Status};
@@ -13,6 +12,7 @@ use crate::output::{Console, ErrorMessage, end_reasons};
 use crate::problem::Problem;
 use crate::records::Condition;
 use crate::schedule::{JobEndCause, ScheduledStart};
+use crate::script::verdict::{FailedStep, Failure};
 use crate::store::RunContext;
 use crate::system::signals;
 
@@ -76,14 +76,14 @@ impl RunResult {
 
     /// Turns the success of a script into the failure that it has hidden.
     pub(super) fn with_failed_step(self, key: &Key, step: &FailedStep) -> Self {
+        let status = match step.failure {
+            Failure::Exited(status) => status,
+            Failure::Redirection => 1,
+        };
         Self {
-            exit: Exit::Code(step.status),
+            exit: Exit::Code(status),
             succeeded: false,
-            reason: Some(end_reasons::explain_failed_step(
-                key,
-                &step.name,
-                step.status,
-            )),
+            reason: Some(end_reasons::explain_failed_step(key, step)),
             is_from_step: true,
             ..self
         }

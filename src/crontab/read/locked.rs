@@ -134,6 +134,11 @@ impl<'a> LockedCommand<'a> {
         self.option("once").is_some() || self.option("once-per").is_some()
     }
 
+    /// Returns whether a failed step of a script fails the run, and not only the script's own status.
+    pub(in crate::crontab) fn observes_steps(&self) -> bool {
+        self.option("every").is_some() || self.has_once_option()
+    }
+
     /// Returns whether cron alone might run the job more often on one host than dblock does.
     pub(in crate::crontab) fn may_skip_starts(&self, job: &JobLine<'_>) -> bool {
         if self.has_once_option() {
@@ -190,12 +195,12 @@ impl<'a> LockedCommand<'a> {
             .or_else(|| self.unprotected_after())?;
         let operator = job.source_text(token);
 
-        // Only a scheduled job is observed. Any other needs pipefail to keep its status.
+        // A job that is not observed needs pipefail to keep its status.
         let has_pipe = job
             .tokens
             .iter()
             .any(|token| token.is_operator_in(&["|", "|&"]));
-        let shell = if has_pipe && self.option("every").is_none() {
+        let shell = if has_pipe && !self.observes_steps() {
             "bash -o pipefail"
         } else {
             "sh"

@@ -1,5 +1,91 @@
-//! Whether a script has worked.
+//! Whether a script has worked. There is one rule: a working step that fails, fails the run, unless
+//! the script has dealt with that failure.
+//!
+//! Nothing here guesses from a program's directory or from a word in its name. `roles.rs` does, but
+//! only for advice.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `work.rs` | what is a working step |
+//! | `outline.rs` | the steps of one script |
+//! | `fate.rs` | whether a status reaches the script's end, a branch that deals with it, or nothing |
+//! | `search.rs` | follows each step's status, and wraps the step if that is lost |
+//! | `wrapper.rs` | the shell code that takes notes |
+//! | `notes.rs` | the verdict that follows from those notes |
 
-mod exemptions;
-pub(crate) mod observed;
-pub(crate) mod rules;
+mod fate;
+mod notes;
+mod outline;
+mod search;
+#[cfg(test)]
+mod tests;
+mod work;
+mod wrapper;
+
+use self::notes::ObservedStep;
+use self::search::Search;
+use super::shell::ShellToken;
+use super::steps::is_among;
+use super::words::FILTERS;
+
+pub(crate) use self::fate::Gap;
+pub(crate) use self::notes::{FailedStep, Failure};
+pub(crate) use self::search::Setting;
+pub(super) use self::work::{Kind, kind_of_command};
+
+/// Linux refuses an argument of 128 KiB. The rest is room for the path of the notes.
+const WRAPPED_BYTES_MAX: usize = 100 << 10;
+
+/// How a run learns of the failures that its job's script hides.
+pub(crate) struct Observation {
+    /// The script's position among the job's words.
+    pub position: usize,
+    script: String,
+    steps: Vec<ObservedStep>,
+}
+
+impl Observation {
+    /// Returns `None` if the job has to run unchanged, or may as well.
+    pub(crate) fn plan(words: &[&str], setting: &Setting<'_>) -> Option<Self> {
+        let mut search = Search::new(setting);
+        let (position, script) = search.visit_job(&as_tokens(words), true)?;
+        if script.len() > WRAPPED_BYTES_MAX {
+            return None;
+        }
+
+        Some(Self {
+            position,
+            script,
+            steps: search.steps,
+        })
+    }
+
+    /// Returns the script with its wrappers, which append their notes to the file at `path`.
+    pub(crate) fn wrapped_script(&self, path: &str) -> String {
+        self.script.replace(wrapper::PATH, path)
+    }
+
+    /// Returns the first failure that counts, given all that the wrappers have written.
+    pub(crate) fn first_failure(&self, notes: &str) -> Option<FailedStep> {
+        notes::first_failure(&self.steps, notes)
+    }
+}
+
+/// Returns the gravest way in which a failure of a job can go unnoticed, although its script has
+/// not waived it. `is_observed` says whether the run's options let dblock observe anything.
+pub(crate) fn find_gap(words: &[&str], setting: &Setting<'_>, is_observed: bool) -> Option<Gap> {
+    let mut search = Search::new(setting);
+    search.visit_job(&as_tokens(words), is_observed);
+    search.gaps.into_iter().min()
+}
+
+/// Returns whether `--success-exit STATUS` is sure to excuse a failed step of this command.
+pub(crate) fn can_be_accepted(step: &str, status: u8, command: &str) -> bool {
+    let may_end_in_filter = FILTERS.iter().any(|filter| command.contains(filter));
+    let is_meant_for_filter = status == 1 && may_end_in_filter;
+    !is_among(work::PREREQUISITES, step) && !is_meant_for_filter
+}
+
+fn as_tokens(words: &[&str]) -> Vec<ShellToken> {
+    words.iter().copied().map(ShellToken::from_word).collect()
+}

@@ -29,8 +29,8 @@ pub(crate) use self::signalling::signal_all;
 pub use self::signalling::{Scope, await_end, signal};
 pub(super) use self::signalling::{open_pidfd, send_by_pidfd};
 pub(crate) use self::tree::{
-    Entry, ProcFault, check_proc, in_other_namespaces, is_alive, is_below, members,
-    parent_arguments, remaining_members, seems_to_span_namespaces, with_descendants,
+    Entry, ProcFault, arguments_of_ancestors, check_proc, in_other_namespaces, is_alive, is_below,
+    members, remaining_members, seems_to_span_namespaces, with_descendants,
 };
 pub use self::tree::{children, descendants};
 pub use self::waiting::Ended;

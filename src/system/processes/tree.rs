@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::sys::signal::killpg;
-use nix::unistd::{Pid, getpgid, getpid, getppid};
+use nix::unistd::{Pid, getpgid, getpid};
 
 use super::waiting::{has_ended, has_no_children};
 
@@ -297,13 +297,16 @@ pub(super) fn ancestry() -> impl Iterator<Item = Entry> {
     std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent))
 }
 
-/// Returns the command line of this process's parent, or no words if that cannot be read.
-pub(crate) fn parent_arguments() -> Vec<String> {
-    let line = fs::read(format!("/proc/{}/cmdline", getppid())).unwrap_or_default();
-    String::from_utf8_lossy(&line)
-        .split_terminator('\0')
-        .map(str::to_owned)
-        .collect()
+/// Returns the command lines of this process's parent, of its parent, and so on. One that cannot be
+/// read has no words.
+pub(crate) fn arguments_of_ancestors() -> impl Iterator<Item = Vec<String>> {
+    ancestry().map(|entry| {
+        let line = fs::read(format!("/proc/{}/cmdline", entry.parent)).unwrap_or_default();
+        String::from_utf8_lossy(&line)
+            .split_terminator('\0')
+            .map(str::to_owned)
+            .collect()
+    })
 }
 
 /// Returns all processes of the system.

@@ -1,6 +1,7 @@
 //! Suggests a replacement for an entry that breaks a rule. Only the simplest form of each mistake
 //! gets a replacement, because there the change has no side effects.
 
+use super::rules::Rule;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{CronHost, shell_requirement};
 use crate::crontab::read::command::are_plain_words;
@@ -8,12 +9,12 @@ use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::masking::without_likely_passwords;
-use crate::script::nesting::{commands, has_work, starts_one_of};
+use crate::script::nesting::{has_work, starts_one_of};
 use crate::script::roles::{FILTERS, is_test};
 use crate::script::shell::{self, ShellToken, TokenKind, quoted, redirects_as_in_bash, unquoted};
 use crate::script::steps::{is_among, parse_shell_call, parse_steps};
 use crate::script::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
-use crate::script::verdict::rules::Rule;
+use crate::script::verdict::Gap;
 
 /// Programs that may stop reading early, or write for ever. Under `pipefail`, that fails a good run.
 const PIPE_BREAKERS: &str = "awk head sed yes";
@@ -51,10 +52,10 @@ pub(super) fn corrected_entry(
         on_success: None,
     };
     match (rule, work) {
-        (Rule::Background, [only]) if only.commands.len() == 1 => {
+        (Rule::Hidden(Gap::Background), [only]) if only.commands.len() == 1 => {
             new.script = script_in_foreground(&text, &tokens);
         }
-        (Rule::Pipe, [only]) if is_safe_with_pipefail(only, &text) => {
+        (Rule::Hidden(Gap::Pipe), [only]) if is_safe_with_pipefail(only, &text) => {
             new.shell = format!("{} -o pipefail", shell_with_pipefail(shell, job, host));
         }
         (Rule::Ping, [main, ping])
@@ -76,7 +77,7 @@ pub(super) fn corrected_entry(
 /// Returns the pipelines that follow any `cd` or the like, if the script has nothing else.
 fn pipelines_after_preparation<'a>(list: &'a [AndOr<'a>]) -> Option<&'a [Pipeline<'a>]> {
     let (last, earlier) = list.split_last()?;
-    let is_simple = list.iter().flat_map(commands).all(|command| {
+    let is_simple = list.iter().flat_map(AndOr::commands).all(|command| {
         matches!(command.kind, CommandKind::Simple)
             && parse_shell_call(command.tokens).is_none()
             && !parse_steps(command.tokens).iter().any(is_test)

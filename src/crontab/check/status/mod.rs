@@ -2,13 +2,13 @@
 //!
 //! Cron never looks at the status, so people end their entries in anything. dblock records it as
 //! the job's result. `rules.rs` finds such entries, and `entry.rs` writes what to use instead.
-//! `observed.rs` picks the hidden steps whose status `dblock run` gets all the same, and
-//! `exemptions.rs` says which failures do not count.
 
 mod entry;
+mod rules;
 
 use std::collections::HashSet;
 
+use self::rules::{Rule, broken_rule_on_requests};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::is_minutely;
 use crate::crontab::note::Advice;
@@ -18,8 +18,7 @@ use crate::crontab::read::table::Table;
 use crate::script::dispatchers::has_dispatcher;
 use crate::script::nesting;
 use crate::script::steps::parse_steps;
-use crate::script::verdict::observed::Observation;
-use crate::script::verdict::rules::{Rule, broken_rule_on_requests, hidden_parts};
+use crate::script::verdict::{self, Gap, Setting};
 
 /// Returns at most one remark for each entry. Only the first remark about a rule has the
 /// explanation.
@@ -72,31 +71,26 @@ fn rule_broken_by_job(
         return None;
     }
 
-    let is_dash = |shell: &str| host.is_dash(shell, job.path());
-    let is_observed = locked.option("every").is_some() && locked.value("leftovers") != Some("kill");
-    let observation = if is_observed {
-        Observation::plan(&locked.job_words(), is_minutely(job), &is_dash)
-    } else {
-        None
+    let setting = Setting {
+        is_minutely: is_minutely(job),
+        // They change which statuses are a failure, but not which failures can be seen.
+        accepted: &[],
+        login_shell: job.shell(),
+        is_dash: &|shell| host.is_dash(shell, job.path()),
     };
+    let is_observed = locked.observes_steps() && locked.value("leftovers") != Some("kill");
 
-    nesting::find_in_scripts(locked.command, &|script| {
-        let hiding_rule = match &observation {
-            // A shell that the script starts in turn is not observed.
-            Some(observation) if script.shells == 1 => observation.unobserved,
-            _ => hidden_parts(script, is_dash(script.shell))
-                .first()
-                .map(|part| part.rule),
-        };
-        hiding_rule.or_else(|| broken_rule_on_requests(script))
-    })
+    verdict::find_gap(&locked.job_words(), &setting, is_observed)
+        .map(Rule::Hidden)
+        .or_else(|| nesting::find_in_scripts(locked.command, &broken_rule_on_requests))
 }
 
 fn describe_problem(rule: Rule) -> &'static str {
     match rule {
-        Rule::Background => "the job runs in the background",
-        Rule::Pipe => "a pipe hides the job's exit status",
-        Rule::LaterCommand => "dblock sees only the last command's exit status",
+        Rule::Hidden(Gap::Background) => "the job runs in the background",
+        Rule::Hidden(Gap::Pipe) => "a pipe hides the job's exit status",
+        Rule::Hidden(Gap::LaterCommand) => "dblock sees only the last command's exit status",
+        Rule::Hidden(Gap::Fallback) => "after ||, dblock sees only the last command's exit status",
         Rule::Ping => {
             "the command ends with an HTTP request, so if that request fails, a successful job \
              would be recorded as failed"
@@ -107,17 +101,21 @@ fn describe_problem(rule: Rule) -> &'static str {
 
 fn explanation(rule: Rule) -> &'static str {
     match rule {
-        Rule::Background => {
+        Rule::Hidden(Gap::Background) => {
             "dblock would record a success even if the job fails, so remove the & (in sh, \
              '&>file' also puts the job in the background; use '>file 2>&1' instead)"
         }
-        Rule::Pipe => {
+        Rule::Hidden(Gap::Pipe) => {
             "run the command with 'bash -o pipefail -c' (but if it pipes into a program such as \
              grep or head, use a temporary file instead of the pipe)"
         }
-        Rule::LaterCommand => {
+        Rule::Hidden(Gap::LaterCommand) => {
             "exit with the job's status, as in 'job; s=$?; ...; exit $s', or move the commands \
              into a script"
+        }
+        Rule::Hidden(Gap::Fallback) => {
+            "that suits a fallback, but if the command only reports the failure, move it to \
+             --on-failure"
         }
         Rule::Ping => "if the request is only a ping, move it to --on-success",
         Rule::CurlWithoutFail => {

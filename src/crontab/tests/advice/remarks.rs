@@ -1,4 +1,4 @@
-//! The five rules on exit statuses: which commands get a remark, and which entry it prints.
+//! The remarks on exit statuses: which commands get a remark, and which entry it prints.
 
 use super::*;
 
@@ -48,10 +48,15 @@ fn any_other_shape_of_a_rule_gets_only_the_remark() {
         JOB 'a\tb' &                         => background
         JOB | grep -v noise | logger         => pipe
         JOB | head -5                        => pipe
+        cat input | head | JOB               => pipe
         (cd /srv && JOB) | logger            => pipe
         nice sh -c 'JOB | gzip'              => pipe
         ( (JOB | gzip) )                     => pipe
         set -e; JOB | gzip; date             => pipe
+        ( ( (JOB | gzip) ) )                 => pipe
+        JOB & JOB & wait                     => background
+        set -e; JOB && gzip a; date          => last command
+        mount a; JOB                         => last command
         JOB; date                            => last command
         php a.php; php b.php                 => last command
         JOB || echo failed                   => last command
@@ -76,7 +81,6 @@ fn a_command_that_keeps_or_waives_its_status_gets_none() {
         "rm -f old; JOB",
         "[ $(cat mode) = on ] && JOB",
         "ps ax | grep -q name || JOB",
-        "cat input | JOB",
         "JOB | gzip || true",
         "(JOB; date) || true",
         "JOB && curl u || true",
@@ -91,7 +95,9 @@ fn a_command_that_keeps_or_waives_its_status_gets_none() {
         "curl -fsS u",
         "curl u || true",
         "php artisan schedule:run | logger",
-        "( ( (JOB | gzip) ) )",
+        "JOB | gzip; exit 0",
+        "JOB || exit 1; date; exit $?",
+        "JOB & wait $!",
     ] {
         assert_eq!(remark(command), None, "{command}");
     }
@@ -111,21 +117,33 @@ fn only_steps_that_are_not_observed_get_a_remark() {
         JOB || echo failed                   =>
         rm old; mysqldump a >a               =>
         for db in a b; do JOB $db; done      =>
-        JOB | grep -v noise | logger         => pipe
+        JOB | grep -v noise | logger         =>
         JOB | gzip; JOB | head -5            => pipe
-        nice sh -c 'JOB | gzip'              => pipe
-        sh -c 'JOB | gzip'; date             => pipe
+        nice sh -c 'JOB | gzip'              =>
+        sh -c 'JOB | gzip'; date             =>
+        sudo sh -c 'JOB | gzip'              => pipe
+        f() { JOB; }; f | gzip               => pipe
+        /opt/tunnel & JOB                    => background
+        JOB || { /opt/notify; exit 1; }      =>
         zsh -c 'JOB | gzip'                  => pipe
         exec JOB | gzip                      => pipe
         JOB & echo $! >pid                   => background
         setsid JOB &                         => background
         JOB || /opt/notify                   => last command
-        case $A in a) JOB;; esac; date       => last command
+        case $A in a) JOB;; esac; date       =>
         curl -s https://a/cron | logger      => --fail
         JOB | gzip >a && curl u              => only a ping";
     for (command, words) in cases(table) {
         let notes = Vec::from_iter(remark_with("", &command).map(|advice| advice.note));
         assert_one_note(&notes, words, &command);
+    }
+}
+
+#[test]
+fn a_job_that_runs_once_is_observed_too() {
+    for (options, count) in [("--once", 0), ("--once-per 1d", 0), ("", 1)] {
+        let line = format!("0 2 * * * dblock run --key k {options} -- sh -c 'dump | gzip >a'");
+        assert_eq!(advice_for(&line).len(), count, "{line}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! A scheduled script fails if one of its steps does, even behind `|`, `;`, `||` or `&`.
+//! A working step that fails, fails the run, unless its script has dealt with that failure.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -30,6 +30,9 @@ impl Host {
             ("big", "exec seq 1000000"),
             ("big-python", "trap '' PIPE; exec seq 1000000 2>/dev/null"),
             ("tar", "exit $1"),
+            ("warn", "exit 1"),
+            ("tunnel", "exec sleep 60"),
+            ("parent", "cat /proc/$PPID/comm"),
         ])
     }
 
@@ -128,6 +131,20 @@ fn a_hidden_failure_becomes_the_status_of_the_run() {
         "if [ -d . ]; then bad; fi; date",
         "./tar 3 | gzip >archive",
         "bad | gzip >archive\n",
+        "bad >archive; ./dump",
+        "bad | grep absent | wc -l",
+        "bad | gzip >archive || dump",
+        "set -e; bad && dump; dump",
+        "(set -e; bad; dump); dump",
+        "bad; dump; exit $?",
+        "bad & dump & wait",
+        "if [ -d . ]; then bad | gzip >archive; fi",
+        "case a in a) bad;; esac; date",
+        "for try in 1 2; do bad && break; done; date",
+        "for job in bad dump; do for try in 1 2; do $job && break; done; done",
+        "cd . && timeout 60 nice sh -c 'bad \"$@\" | gzip >archive' >>log 2>&1",
+        "flock lock -c 'bad | gzip >archive'",
+        "tunnel & p=$!; bad | gzip >archive; kill $p",
     ];
     Host::new().assert_statuses(&scripts, 3);
 }
@@ -149,7 +166,11 @@ fn harmless_failures_do_not_count() {
         "big-python | cat | head -1",
         "./tar 1 | gzip >archive",
         "(cd . && ./tar 1) | gzip >archive",
-        "bad | grep absent | wc -l",
+        "bad | grep -m1 absent | wc -l",
+        "bad; exit 0",
+        "bad | gzip >archive; true",
+        "bad && exit 0; dump",
+        "bad; s=$?; [ $s = 3 ] && s=0; exit $s",
         "grep absent dump | wc -l",
         "([ -e absent ] && dump) | cat",
         "rm absent; dump",
@@ -206,12 +227,116 @@ fn success_exit_applies_to_a_step() {
 }
 
 #[test]
+fn success_exit_does_not_excuse_a_job_that_never_started() {
+    let host = Host::new();
+    let options = format!("{NIGHTLY} --success-exit 1,2");
+    for shell in SHELLS {
+        let run = |script| host.run(&options, shell, script);
+        run("cd absent && dump").says(&["its step cd exited"]);
+        for script in ["dump >absent/file; date", "dump | gzip >absent/file"] {
+            run(script).code(1).says(&["a redirection failed"]);
+        }
+        run("cd . && warn >file 2>&1; date").code(0).quiet();
+        run("cd . && warn >file").code(1).quiet();
+    }
+
+    host.run(&options, "bash", "cd . && dump >absent/file")
+        .says(&["its step dump was not started"]);
+    host.run(NIGHTLY, "bash", "./tar 0 >absent/file; date")
+        .code(1);
+}
+
+#[test]
+fn the_1_that_is_accepted_for_a_final_grep_does_not_excuse_the_job() {
+    let host = Host::new();
+    let options = format!("{NIGHTLY} --success-exit 1");
+    for shell in SHELLS {
+        for script in ["JOB | grep -v rows", "JOB >file && grep -v rows file"] {
+            let run = |job| host.run(&options, shell, &script.replace("JOB", job));
+            run("dump").code(1).quiet();
+            run("warn").one_line(&["its step warn exited with 1"]);
+        }
+    }
+}
+
+#[test]
+fn a_script_can_still_end_its_background_helper() {
+    let host = Host::new();
+    let options = format!("{NIGHTLY} --timeout 30s");
+    for (shell, script) in [
+        ("dash", "trap 'kill $!' EXIT; tunnel & dump | cat"),
+        ("busybox ash", "trap 'kill $!' EXIT; tunnel & dump | cat"),
+        ("bash", "trap 'kill $(jobs -p)' EXIT; tunnel & dump | cat"),
+        ("bash", "tunnel & dump | cat; kill %1"),
+    ] {
+        host.run(&options, shell, script).code(0).stdout("rows\n");
+    }
+}
+
+#[test]
+fn a_shell_still_replaces_itself_with_its_last_command() {
+    let host = Host::new();
+    let options = format!("{NIGHTLY} --success-exit 1");
+    for (shell, script) in [
+        ("bash", "cd . && parent"),
+        ("busybox ash", "cd . && parent"),
+        ("busybox ash", "cd . && parent 2>errors"),
+    ] {
+        let output = host.run(&options, shell, script);
+        output.code(0).stdout("lock-guard\n");
+    }
+}
+
+#[test]
+fn a_job_that_runs_once_is_repeated_after_a_failed_step() {
+    for option in ["--once", "--once-per 1d"] {
+        let host = Host::new();
+        let line = format!("dblock run --key $K {option} -- nice sh -c \"$SCRIPT\"");
+        let start = || host.start(&line, "dump | cat");
+        let broken = host.0.store.file("broken");
+        fs::write(&broken, "").expect("a file");
+        start().code(2).says(&["its step dump exited with 2"]);
+
+        fs::remove_file(broken).expect("the file");
+        start().code(0).stdout("rows\n");
+        start().stdout("");
+    }
+}
+
+#[test]
+fn the_alert_and_the_status_name_the_step_and_their_advice_accepts_it() {
+    let host = Host::new();
+    let line = |options| format!("dblock run --key $K {NIGHTLY} {options} -- sh -c \"$SCRIPT\"");
+    host.start(&line(""), "bad | cat").code(3);
+
+    host.0.at("01-05 04:00");
+    for command in ["status $K", "alert"] {
+        let output = host.0.dblock(command);
+        let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
+        for words in [
+            "(its step bad exited with 3)",
+            "append '|| true' to the pipeline that has bad, or add --success-exit 3",
+        ] {
+            assert!(text.contains(words), "{output:?}");
+        }
+    }
+
+    for (day, options, script) in [
+        ("01-06", "--success-exit 3", "bad | cat"),
+        ("01-07", "", "bad | cat || true"),
+    ] {
+        host.0.at(&format!("{day} 02:00"));
+        host.start(&line(options), script).code(0).quiet();
+        host.0.dblock("status --check").code(0);
+    }
+}
+
+#[test]
 fn other_runs_and_uncertain_scripts_are_left_alone() {
     let host = Host::new();
     let leftovers = |mode| format!("{NIGHTLY} --leftovers {mode}");
     for (options, script) in [
         ("", "bad | cat"),
-        ("--once", "bad | cat"),
         (&leftovers("kill"), "bad | cat"),
         (&leftovers("leave"), "bad | cat"),
         (NIGHTLY, "bad schedule:run | cat"),

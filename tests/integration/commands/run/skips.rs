@@ -1,9 +1,11 @@
 //! A host that skips a scheduled job does not carry on as if it had run it.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 
 use crate::support::dblock::Output;
 use crate::support::fleet::{Fleet, NIGHTLY};
+use crate::support::skip::skipped;
 
 /// Starts a line as cron does. `RUN` stands for dblock and its options.
 fn start(fleet: &Fleet<'_>, host: &str, line: &str) -> Output {
@@ -56,6 +58,84 @@ fn an_emptied_file_is_reported_once_a_day() {
     }
     let dump = fs::read_to_string(fleet.store.file("dump.sql")).expect("the dump");
     assert_eq!(dump, "rows\n");
+}
+
+#[test]
+fn the_line_is_found_behind_a_launcher() {
+    let fleet = Fleet::embedded();
+    fleet.at("01-05 02:00");
+    start(&fleet, "web-1", "RUN true").code(0);
+    for command in [
+        "timeout 1h RUN true",
+        "flock lock timeout 1h RUN true",
+        "flock lock -c \"RUN true\"",
+    ] {
+        let line = format!("{command} && echo remove");
+        start(&fleet, "web-2", &line).code(75).stdout("");
+        start(&fleet, "web-2", command).code(0).quiet();
+    }
+}
+
+#[test]
+fn a_ping_is_left_out_without_a_warning() {
+    let fleet = Fleet::embedded();
+    fleet.at("01-05 02:00");
+    start(&fleet, "web-1", "RUN true").code(0);
+    start(&fleet, "web-2", "RUN true && ./curl ping")
+        .code(75)
+        .quiet();
+}
+
+#[test]
+fn a_pipe_into_a_working_step_is_reported() {
+    let fleet = Fleet::embedded();
+    let line = "RUN echo rows | sort";
+    fleet.at("01-05 02:00");
+    start(&fleet, "web-1", line).code(0).quiet();
+    start(&fleet, "web-2", line)
+        .code(0)
+        .one_line(&["has started sort with empty input"]);
+}
+
+#[test]
+fn under_systemd_cron_only_a_ping_follows_a_skip() {
+    const START: &str = "mount -t tmpfs tmpfs /run && file=/run/systemd/generator/cron-me-me-0.sh \
+        && install -D line $file && exec /bin/sh $file";
+
+    let fleet = Fleet::embedded();
+    if !fleet
+        .shell("unshare -rm true")
+        .run()
+        .exit_status()
+        .success()
+    {
+        return skipped("cannot create a mount namespace");
+    }
+    fleet.at("01-05 02:00");
+    start(&fleet, "web-1", "RUN true").code(0);
+    symlink("/bin/echo", fleet.store.file("curl")).expect("a link");
+
+    let run = format!("dblock run --key $K {NIGHTLY} -- true");
+    let skip = |line: String| {
+        fs::write(fleet.store.file("line"), line + "\n").expect("a file");
+        fleet
+            .shell("unshare -rm sh -c \"$START\"")
+            .env("XDG_STATE_HOME", fleet.store.file("web-2"))
+            .env("START", START)
+            .cwd(&fleet.store.file(""))
+            .run()
+    };
+    skip(format!("{run} && ./curl ping"))
+        .code(0)
+        .quiet()
+        .stdout("ping\n");
+    skip(format!("timeout 1h {run} && echo remove"))
+        .code(75)
+        .stdout("")
+        .one_line(&["the command after && does not run"]);
+    skip(format!("{run} && dblock run --key next -- ./curl ping"))
+        .code(75)
+        .stdout("");
 }
 
 #[test]

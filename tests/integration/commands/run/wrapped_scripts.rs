@@ -1,4 +1,8 @@
-//! Random scripts have the same effects whether or not dblock observes their steps.
+//! Random scripts have the same effects whether or not dblock observes their steps, and fail exactly
+//! if a step has failed that they do not deal with.
+//!
+//! The generator knows which steps those are, because it writes each part for its purpose. It
+//! parses nothing, and shares no code with dblock.
 //!
 //! `DBLOCK_TEST_SCRIPTS=COUNT` tries more seeds.
 
@@ -12,9 +16,12 @@ use crate::support::fleet::NIGHTLY;
 
 const SEEDS: u64 = 30;
 
-/// `stub NUMBER STATUS [WORDS]` logs its arguments, variables, descriptors and input, writes to both
-/// streams, and exits with the status. Its reader may have ended, which must make no difference.
+const OPERATORS: [char; 7] = [';', '&', '|', '<', '>', '(', ')'];
+
+/// `stub NUMBER STATUS [WORDS]` logs its status, arguments, variables, descriptors and input, writes to
+/// both streams, and exits with the status. Its reader may have ended, which must make no difference.
 const STUB: &str = r#"trap '' PIPE
+echo "$2" >>"status.$1"
 { echo "$* v=$v"; (cd /proc/self/fd && echo *); while read -r line; do echo "$line"; done; } >>"log.$1"
 echo "output $1" 2>/dev/null
 echo "error $1" >&2 2>/dev/null
@@ -23,91 +30,261 @@ exit "$2""#;
 /// The function sets a variable, and its last command depends on `set -e`.
 const LIBRARY: &str = r#"task() { w=$1; stub "$@"; echo "went on" >>"log.$1"; return "$2"; }"#;
 
+/// The status of a stub that has failed. A try that another one follows exits with 4.
+const FAILED: &str = "3";
+
+/// What the script does if a part fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnFailure {
+    /// It goes on, or fails itself.
+    Nothing,
+    /// It starts a branch that deals with the part's own status.
+    Branch,
+    /// The part is a condition, however its `&&` and `||` work out.
+    Decision,
+    /// No failure anywhere within the part matters.
+    Ignore,
+}
+
+impl OnFailure {
+    /// Returns what happens to a piece whose status does not become that of the part.
+    fn hidden(self) -> Self {
+        match self {
+            Self::Ignore => Self::Ignore,
+            _ => Self::Nothing,
+        }
+    }
+
+    fn unless_ignored(self, other: Self) -> Self {
+        match self {
+            Self::Ignore => Self::Ignore,
+            _ => other,
+        }
+    }
+}
+
+struct Script {
+    text: String,
+    /// The numbers of the commands whose failure has to fail the run.
+    unhandled: Vec<u32>,
+}
+
 struct Generator {
     random: Rng,
     /// Each command writes to files of its own, because the order in a pipeline is a matter of chance.
     commands: u32,
+    unhandled: Vec<u32>,
+    has_errexit: bool,
+    has_trap: bool,
+    has_library: bool,
 }
 
 impl Generator {
-    fn script(seed: u64) -> String {
+    fn script(seed: u64) -> Script {
+        let mut random = Rng::with_seed(seed);
+        // dblock observes nothing in a script of more than 128 operators.
+        let is_short = |script: &Script| script.text.matches(OPERATORS).count() <= 128;
+        std::iter::repeat_with(|| Self::script_of_any_length(random.fork()))
+            .find(is_short)
+            .expect("a script")
+    }
+
+    fn script_of_any_length(mut random: Rng) -> Script {
+        let options = ["", "", "set -e; ", "set -eu; ", "IFS=3; ", "exec 9>>nine; "];
+        let options = options[random.usize(..options.len())];
         let mut generator = Self {
-            random: Rng::with_seed(seed),
             commands: 0,
+            unhandled: Vec::new(),
+            has_errexit: options.starts_with("set -e"),
+            has_trap: random.u8(..4) == 0,
+            has_library: random.bool(),
+            random,
         };
-        let options =
-            generator.pick(&["", "", "set -e; ", "set -eu; ", "IFS=3; ", "exec 9>>nine; "]);
-        let list = generator.list(0);
-        let end = generator.pick(&["", " &", "; echo $? $# $- $v $w"]);
-        format!(". ../library; v=; w=; {options}{list}{end}")
+
+        let mut text = format!("v=; w=; {options}");
+        if generator.has_library {
+            text += ". ../library; ";
+        }
+        if generator.has_trap {
+            text += "trap 'echo $? $v >>trapped' EXIT; ";
+        }
+        text += &generator.body();
+        Script {
+            text,
+            unhandled: generator.unhandled,
+        }
     }
 
     fn pick(&mut self, choices: &[&'static str]) -> &'static str {
         choices[self.random.usize(..choices.len())]
     }
 
-    /// Joins up to three items, or up to two within a group.
-    fn join(
-        &mut self,
-        depth: u32,
-        operators: &[&'static str],
-        item: fn(&mut Self, u32) -> String,
-    ) -> String {
-        let mut text = item(self, depth);
-        for _ in depth.min(1)..2 {
-            if self.random.u8(..3) == 0 {
-                text += self.pick(operators);
-                text += &item(self, depth);
+    fn body(&mut self) -> String {
+        let list = self.list(0, OnFailure::Nothing);
+        // A waiver counts only at the end of its script or group.
+        let list = if list.ends_with("; true") {
+            format!("{{ {list}; }}")
+        } else {
+            list
+        };
+
+        match self.random.u8(..8) {
+            0 => format!("{list}; {}", self.background(1, OnFailure::Nothing)),
+            1 => format!("{list}; {}; [ $? -le 3 ]", self.stub(OnFailure::Branch)),
+            2 => {
+                let saved = self.stub(OnFailure::Branch);
+                let other = self.stub(OnFailure::Nothing);
+                format!("{list}; {saved}; r=$?; {other}; [ $r = 3 ] && r=0; exit $r")
+            }
+            3..6 => format!("{list}; echo $? $# $- $v $w"),
+            _ => list,
+        }
+    }
+
+    fn list(&mut self, depth: u32, on_failure: OnFailure) -> String {
+        let hidden = on_failure.hidden();
+        match self.random.u8(..12) {
+            0 => format!("{}; true", self.and_or(depth, OnFailure::Ignore)),
+            1 => {
+                let first = self.background(depth, hidden);
+                format!("{first} {} wait", self.background(depth, hidden))
+            }
+            // A helper of the work in the foreground.
+            2 => {
+                let helper = self.background(depth, OnFailure::Ignore);
+                format!("{helper} {}; wait", self.stub(hidden))
+            }
+            3..6 => {
+                let first = self.and_or(depth, hidden);
+                format!("{first}; {}", self.and_or(depth, on_failure))
+            }
+            _ => self.and_or(depth, on_failure),
+        }
+    }
+
+    fn background(&mut self, depth: u32, on_failure: OnFailure) -> String {
+        // A trap might end it, so it is a helper.
+        let on_failure = if self.has_trap {
+            OnFailure::Ignore
+        } else {
+            on_failure
+        };
+        match self.random.u8(..3) {
+            0 => format!("{{ {}; }} </dev/null &", self.list(depth + 1, on_failure)),
+            1 => {
+                let writer = self.stub(on_failure);
+                format!("{writer} </dev/null | {} &", self.stub(on_failure))
+            }
+            _ => format!("{} </dev/null &", self.stub(on_failure)),
+        }
+    }
+
+    fn and_or(&mut self, depth: u32, on_failure: OnFailure) -> String {
+        let handled = on_failure.unless_ignored(OnFailure::Branch);
+        let is_decision = on_failure == OnFailure::Decision;
+        let handled = if is_decision { on_failure } else { handled };
+        let reported = if is_decision {
+            on_failure
+        } else {
+            on_failure.hidden()
+        };
+
+        match self.random.u8(..16) {
+            0 => format!("{} || true", self.pipeline(depth, OnFailure::Ignore)),
+            1 => format!("{} || [ $? = 3 ]", self.pipeline(depth, handled)),
+            2 | 3 => {
+                let first = self.pipeline(depth, handled);
+                format!("{first} || {}", self.stub(on_failure))
+            }
+            4 | 5 => format!("{} || echo $? >>reported", self.pipeline(depth, reported)),
+            6 => {
+                let decision = on_failure.unless_ignored(OnFailure::Decision);
+                format!("! {}", self.pipeline(depth, decision))
+            }
+            7..10 => {
+                let first = self.pipeline(depth, on_failure);
+                format!("{first} && {}", self.pipeline(depth, on_failure))
+            }
+            _ => self.pipeline(depth, on_failure),
+        }
+    }
+
+    fn pipeline(&mut self, depth: u32, on_failure: OnFailure) -> String {
+        match self.random.u8(..12) {
+            0 => format!("{} | head -1", self.stub(OnFailure::Ignore)),
+            1..5 => {
+                let writer = self.command(depth, on_failure.hidden());
+                let pipe = self.pick(&[" | ", "|"]);
+                format!("{writer}{pipe}{}", self.command(depth, on_failure))
+            }
+            _ => self.command(depth, on_failure),
+        }
+    }
+
+    fn command(&mut self, depth: u32, on_failure: OnFailure) -> String {
+        if depth < 2 && self.random.u8(..4) == 0 {
+            return self.compound(depth + 1, on_failure);
+        }
+
+        let form = match self.random.u8(..14) {
+            0 => "stub N S 'a | b;' \"$v\"",
+            // Under -e, dblock cannot observe such a step in a subshell, and --check says so.
+            1 if !self.has_errexit => "stub N S $?",
+            2 | 3 => "stub N S >out.N",
+            4 => "stub N S 2>&1",
+            5 => "v=N stub N S 9>>nine.N </dev/null",
+            6 => self.pick(&["stub N S 2>>error.N <absent", "absent 2>>error.N"]),
+            7 | 8 if self.has_library => "task N S",
+            9 => "echo $? $v $w >>note.N",
+            10 => "v=N",
+            11 => "for s in 4 \"${i:-S}\"; do stub N \"$s\" && break; done",
+            _ => "stub N S",
+        };
+        self.fill_in(form, on_failure)
+    }
+
+    fn compound(&mut self, depth: u32, on_failure: OnFailure) -> String {
+        match self.random.u8(..7) {
+            0 => format!("( {} )", self.list(depth, on_failure)),
+            1 => format!("{{ {}; }}", self.list(depth, on_failure)),
+            2 => format!("{{ {}; }} >>grouped", self.list(depth, on_failure)),
+            3 => format!(
+                "for i in 3 0; do {}; done",
+                self.list(depth, on_failure.hidden())
+            ),
+            4 => format!("case a in a) {};; esac", self.list(depth, on_failure)),
+            5 => {
+                let writer = self.stub(on_failure.hidden());
+                format!("nice sh -c '{writer} | {}'", self.stub(on_failure))
+            }
+            _ => {
+                let condition = self.and_or(depth, on_failure.unless_ignored(OnFailure::Decision));
+                let body = self.list(depth, on_failure);
+                let other = self.stub(on_failure);
+                format!("if {condition}; then {body}; else {other}; fi")
             }
         }
-        text
     }
 
-    fn list(&mut self, depth: u32) -> String {
-        self.join(depth, &["; "], Self::and_or)
+    fn stub(&mut self, on_failure: OnFailure) -> String {
+        self.fill_in("stub N S", on_failure)
     }
 
-    fn and_or(&mut self, depth: u32) -> String {
-        self.join(depth, &[" && ", " || "], Self::pipeline)
-    }
-
-    fn pipeline(&mut self, depth: u32) -> String {
-        let negation = if self.random.u8(..12) == 0 { "! " } else { "" };
-        negation.to_owned() + &self.join(depth, &[" | ", "|"], Self::command)
-    }
-
-    fn command(&mut self, depth: u32) -> String {
+    fn fill_in(&mut self, form: &str, on_failure: OnFailure) -> String {
         self.commands += 1;
-        let number = self.commands.to_string();
-        if depth < 2 && self.random.u8(..5) == 0 {
-            let group = self.pick(&[
-                "( LIST )",
-                "{ LIST; }",
-                "{ LIST; } >>out.N",
-                "for i in a b; do LIST; done",
-                "if [ -d . ]; then LIST; else :; fi",
-            ]);
-            return group
-                .replace('N', &number)
-                .replace("LIST", &self.list(depth + 1));
+        if on_failure == OnFailure::Nothing {
+            self.unhandled.push(self.commands);
         }
 
-        let command = self.pick(&[
-            "stub N S",
-            "stub N S 'a | b;' \"$v\"",
-            "stub N S $?",
-            "stub N S >out.N",
-            "stub N S 2>&1",
-            "stub N S 9>>nine.N </dev/null",
-            "stub N S 2>>error.N <absent",
-            "v=N stub N S",
-            "task N S",
-            "absent 2>>error.N",
-            "echo $? $v $w >>note.N",
-            "v=N",
-        ]);
-        let status = self.pick(&["0", "0", "3"]);
-        command.replace('N', &number).replace('S', status)
+        // Most scripts should depend on a single failure.
+        let odds = if on_failure == OnFailure::Nothing {
+            5
+        } else {
+            2
+        };
+        let has_failed = self.random.u8(..odds) == 0;
+        form.replace('N', &self.commands.to_string())
+            .replace('S', if has_failed { FAILED } else { "0" })
     }
 }
 
@@ -144,49 +321,70 @@ fn sorted_lines(text: &str) -> Vec<String> {
     lines
 }
 
-fn assert_same_effects(shell: &str) {
+/// Returns whether a command has logged a failure, or the shell could not start it.
+fn has_failed(command: u32, effects: &Effects) -> bool {
+    let lines = |name| {
+        effects
+            .get(&format!("{name}.{command}"))
+            .into_iter()
+            .flatten()
+    };
+    lines("status").any(|status| status == FAILED) || lines("error").next().is_some()
+}
+
+fn assert_same_effects_and_right_verdicts(shell: &str) {
     let seeds =
         std::env::var("DBLOCK_TEST_SCRIPTS").map_or(SEEDS, |it| it.parse().expect("a count"));
     let host = Host::with_programs(&[("stub", STUB), ("library", LIBRARY)]);
 
-    let mut failures_found = 0;
+    let (mut hidden_failures, mut handled_failures) = (0, 0);
     for seed in 0..seeds {
-        let script = Generator::script(seed);
-        let case = format!("seed {seed}: {shell} -c {script}");
+        let Script { text, unhandled } = Generator::script(seed);
+        let case = format!("seed {seed}: {shell} -c {text}");
         // Without a schedule, dblock observes nothing, but still waits for the background.
-        let (own_status, _, expected) = run(&host, &format!("plain-{seed}"), "", shell, &script);
-        let (status, message, effects) =
-            run(&host, &format!("job-{seed}"), NIGHTLY, shell, &script);
-
+        let (own_status, _, expected) = run(&host, &format!("plain-{seed}"), "", shell, &text);
+        // No stub exits with 2, but to accept it brings in the wrappers of redirections. In dash, a
+        // failed redirection does.
+        let accepts_2 = seed % 2 == 0 && !text.contains("<absent");
+        let accepted = if accepts_2 { "--success-exit 2" } else { "" };
+        let options = format!("{NIGHTLY} {accepted}");
+        let (status, message, effects) = run(&host, &format!("job-{seed}"), &options, shell, &text);
         assert_eq!(effects, expected, "{case}");
-        if status == own_status {
-            assert_eq!(message, "", "{case}");
-        } else {
-            assert_eq!(own_status, 0, "{case}");
+
+        let hides_failure = own_status == 0 && unhandled.iter().any(|&it| has_failed(it, &effects));
+        if hides_failure {
+            assert_ne!(status, 0, "{case}");
             assert!(
                 message.ends_with(&format!("exited with {status}")),
                 "{case}: {message}"
             );
-            failures_found += 1;
+            hidden_failures += 1;
+        } else {
+            assert_eq!((status, &*message), (own_status, ""), "{case}");
+            if status == 0 && (1..100).any(|command| has_failed(command, &effects)) {
+                handled_failures += 1;
+            }
         }
     }
-    assert!(
-        failures_found > seeds / 10,
-        "only {failures_found} scripts hid a failure"
-    );
+    for count in [hidden_failures, handled_failures] {
+        assert!(
+            count > seeds / 10,
+            "{hidden_failures} scripts hid a failure, and {handled_failures} dealt with one"
+        );
+    }
 }
 
 #[test]
-fn observing_changes_no_effect_under_dash() {
-    assert_same_effects(SHELLS[0]);
+fn random_scripts_keep_their_effects_and_get_their_verdict_under_dash() {
+    assert_same_effects_and_right_verdicts(SHELLS[0]);
 }
 
 #[test]
-fn observing_changes_no_effect_under_bash() {
-    assert_same_effects(SHELLS[1]);
+fn random_scripts_keep_their_effects_and_get_their_verdict_under_bash() {
+    assert_same_effects_and_right_verdicts(SHELLS[1]);
 }
 
 #[test]
-fn observing_changes_no_effect_under_busybox() {
-    assert_same_effects(SHELLS[2]);
+fn random_scripts_keep_their_effects_and_get_their_verdict_under_busybox() {
+    assert_same_effects_and_right_verdicts(SHELLS[2]);
 }
