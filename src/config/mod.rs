@@ -55,8 +55,8 @@ pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use cron_variables::cron_environment;
 pub(crate) use defaults::{has_default, turns_on, with_defaults};
 pub(crate) use environment::{
-    cron_tz, cron_zones, has_url_variable, mail_to, preferred_hosts, search_path, secret_values,
-    state_directories, terminal_has_control_sequences, tz, wants_colors,
+    cron_tz, cron_zones, has_url_variable, login_shell, mail_to, preferred_hosts, search_path,
+    secret_values, state_directories, terminal_has_control_sequences, tz, wants_colors,
 };
 pub(crate) use file::{FileCache, SYSTEM_FILE, writable_file_for_cron};
 pub(crate) use in_force::{EffectiveSetting, effective_settings};

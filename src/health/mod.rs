@@ -7,6 +7,7 @@ mod check;
 mod deadlock;
 mod diagnosis;
 mod facts;
+mod failed_step;
 mod fleet;
 mod host_problems;
 mod kind;

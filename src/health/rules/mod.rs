@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::deadlock::Deadlock;
 use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::{Facts, remaining_time_limit};
+use super::failed_step;
 use super::kind::DiagnosisKind;
 use super::mismatch;
 use super::past::RUNS_JUDGED;
@@ -360,7 +361,7 @@ fn diagnose_failing_by_history(
     }
 
     let host = &who.host;
-    let how = describe_ending(run);
+    let how = failed_step::describe(run).unwrap_or_else(|| describe_ending(run));
     let headline = match past.failures {
         1 if past.was_interrupted() => {
             format!("the last run was interrupted at {since} on {host} ({how})")
@@ -378,7 +379,9 @@ fn diagnose_failing_by_history(
     } else {
         Rerun::after_a_fix(Some(who))
     };
-    Some(rerun.diagnosis(facts, DiagnosisKind::Failing, &headline))
+    let mut diagnosis = rerun.diagnosis(facts, DiagnosisKind::Failing, &headline);
+    diagnosis.follow_ups.extend(failed_step::way_to_accept(run));
+    Some(diagnosis)
 }
 
 fn describe_ending(run: &Entry) -> String {

@@ -123,15 +123,17 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// A scheduled job is observed. So is its command without `--every`, whose success would clear
-    /// the job's failure. Any other run keeps the status of its command, as under flock(1).
+    /// A job is observed if its success keeps others from running it. So is a scheduled job's
+    /// command without `--every`, whose success would clear the job's failure. Any other run keeps
+    /// the status of its command, as under flock(1).
     fn choose_observer(&mut self) -> io::Result<Option<Observer>> {
         if let Some(start) = &self.setup.scheduled_start {
             return Ok(Observer::new(self.spec, start.period()));
         }
         // Most commands have nothing to observe, and so need no further call to the store.
-        if Observer::new(self.spec, Duration::MAX).is_none() {
-            return Ok(None);
+        let observer = Observer::new(self.spec, Duration::MAX);
+        if observer.is_none() || self.spec.plan.runs_once {
+            return Ok(observer);
         }
 
         Ok(match self.read_schedule()? {
