@@ -30,5 +30,9 @@ pub(super) fn way_to_accept(run: &Entry) -> Option<FollowUp> {
     }
 
     let step = NextStep::Sentence(sanitize(&advice));
-    Some(FollowUp::new("accept", "if that failure is harmless", step))
+    Some(FollowUp::new(
+        "harmless?",
+        "if that failure is harmless",
+        step,
+    ))
 }

@@ -102,8 +102,9 @@ fn describe_problem(rule: Rule) -> &'static str {
 fn explanation(rule: Rule) -> &'static str {
     match rule {
         Rule::Hidden(Gap::Background) => {
-            "dblock would record a success even if the job fails, so remove the & (in sh, \
-             '&>file' also puts the job in the background; use '>file 2>&1' instead)"
+            "dblock would record a success even if the job fails, so remove the &, unless it \
+             starts a helper such as a tunnel (in sh, '&>file' also puts the job in the \
+             background; use '>file 2>&1' instead)"
         }
         Rule::Hidden(Gap::Pipe) => {
             "run the command with 'bash -o pipefail -c' (but if it pipes into a program such as \
