@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::daemon::Daemon;
 use crate::support::dblock::Dblock;
@@ -58,6 +58,38 @@ fn the_dashboard_has_only_standard_panels_on_a_valid_grid() {
     }
 }
 
+/// Grafana applies a default unit to every column, and under a date unit shows a key as `NaN`.
+#[test]
+fn a_table_gives_a_unit_only_to_its_column_of_values() {
+    for panel in items(&dashboard()["panels"])
+        .iter()
+        .filter(|panel| panel["type"] == "table")
+    {
+        assert!(
+            panel["fieldConfig"]["defaults"]["unit"].is_null(),
+            "{panel}"
+        );
+
+        let values = &panel["transformations"][0]["options"]["renameByName"]["Value"];
+        for unit in items(&panel["fieldConfig"]["overrides"]) {
+            assert_eq!(unit["matcher"], json!({"id": "byName", "options": values}));
+        }
+    }
+}
+
+/// Grafana paints "No data" in the colour of the first threshold.
+#[test]
+fn a_number_is_not_green_without_data() {
+    for panel in items(&dashboard()["panels"])
+        .iter()
+        .filter(|panel| panel["type"] == "stat")
+    {
+        let steps = &panel["fieldConfig"]["defaults"]["thresholds"]["steps"];
+        assert_eq!(steps[0], json!({"color": "text", "value": null}));
+        assert_eq!(steps[1], json!({"color": "green", "value": 0}));
+    }
+}
+
 /// Returns the metrics of a fleet with a failing job, a slow one and a missing host.
 fn metrics_of_a_troubled_fleet() -> String {
     let fleet = Fleet::embedded();
@@ -73,6 +105,16 @@ fn metrics_of_a_troubled_fleet() -> String {
     start("web-1", "backup", "false");
     fleet.at_moment(Timestamp::now() + SignedDuration::from_mins(90));
     fleet.dblock("metrics").code(0).text().to_owned()
+}
+
+fn written_long_ago(metrics: &str) -> String {
+    const SAMPLE: &str = "dblock_collected_timestamp_seconds ";
+    let line = metrics.lines().find(|line| line.starts_with(SAMPLE));
+    let then = Timestamp::now().as_second() - 660;
+    metrics.replace(
+        line.expect("the time of writing"),
+        &format!("{SAMPLE}{then}"),
+    )
 }
 
 /// Serves a text over HTTP until the test process ends, and returns the port.
@@ -91,13 +133,14 @@ fn serve(text: String) -> u16 {
 }
 
 #[test]
-fn every_query_returns_data_from_prometheus() {
+fn every_query_returns_data_from_prometheus_unless_the_file_is_stale() {
     if !may_name_hosts() {
         return;
     }
     let metrics = metrics_of_a_troubled_fleet();
     // Two hosts report one store, and a third has a label for another.
     let [one, two, staging] = [(); 3].map(|()| serve(metrics.clone()));
+    let stale = serve(written_long_ago(&metrics));
     let folder = tempfile::tempdir().expect("a folder");
     let settings = folder.path().join("prometheus.yml");
     let text = format!(
@@ -108,6 +151,8 @@ fn every_query_returns_data_from_prometheus() {
       - targets: ['127.0.0.1:{one}', '127.0.0.1:{two}']
       - targets: ['127.0.0.1:{staging}']
         labels: {{env: staging}}
+      - targets: ['127.0.0.1:{stale}']
+        labels: {{env: stale}}
 "
     );
     fs::write(&settings, text).expect("a file");
@@ -133,25 +178,24 @@ fn every_query_returns_data_from_prometheus() {
             .run();
         serde_json::from_str(answer.text()).unwrap_or_default()
     };
-    wait::within(Duration::from_secs(90), "three scrapes", || {
+    wait::within(Duration::from_secs(90), "four scrapes", || {
         let count = query("count(dblock_up)");
         wait::check(
-            count["data"]["result"][0]["value"][1] == "3",
+            count["data"]["result"][0]["value"][1] == "4",
             prometheus.log(),
         )
     });
 
     for panel in items(&dashboard()["panels"]) {
         for target in items(&panel["targets"]) {
-            for stores in [".*", "staging"] {
-                let expression = target["expr"]
-                    .as_str()
-                    .expect("a query")
-                    .replace("$env", stores);
-                let answer = query(&expression);
-                assert!(
-                    answer["data"]["result"][0].is_object(),
-                    "{expression}: {answer}\n{metrics}"
+            let expression = target["expr"].as_str().expect("a query");
+            for stores in [".*", "staging", "stale"] {
+                let answer = query(&expression.replace("$env", stores));
+                let counts_stale_files = panel["title"] == "Collectors that are down";
+                assert_eq!(
+                    !items(&answer["data"]["result"]).is_empty(),
+                    stores != "stale" || counts_stale_files,
+                    "{expression} for {stores}: {answer}\n{metrics}"
                 );
             }
         }
