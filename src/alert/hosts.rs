@@ -7,14 +7,17 @@ use std::collections::BTreeMap;
 
 use super::incident::REMINDER_INTERVAL;
 use super::notification::HostNotice;
-use crate::health::{HostProblem, HostProblemKind, Overview, host_problems};
+use super::sent::Sent;
+use crate::health::{DiagnosisKind, HostProblem, HostProblemKind, Overview, host_problems_among};
 use crate::lock::Key;
+use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
 
 /// Returns the notices to send, by the key in whose roster each will be recorded.
 pub(super) fn notices_by_key(
     overview: &Overview,
     recipient: &Key,
+    known: &BTreeMap<Key, LedgerEntry>,
     now: StoreTime,
 ) -> BTreeMap<Key, Vec<HostNotice>> {
     let mut last_sent: BTreeMap<u32, StoreTime> = BTreeMap::new();
@@ -27,8 +30,13 @@ pub(super) fn notices_by_key(
         *last = at.max(*last);
     }
 
+    // A job's MISMATCH already says that a host has the old time, and has its own reminders.
+    let is_news = |key: &Key, kind| {
+        kind != HostProblemKind::Stale || !has_open_mismatch(key, overview, known)
+    };
+
     let mut notices: BTreeMap<Key, Vec<HostNotice>> = BTreeMap::new();
-    for problem in host_problems(overview) {
+    for problem in host_problems_among(overview, is_news) {
         let id = notice_id(recipient, &problem);
         let last_sent = last_sent.get(&id).copied();
         if !is_due(&problem, last_sent, now) {
@@ -50,6 +58,16 @@ pub(super) fn notices_by_key(
         }
     }
     notices
+}
+
+/// Returns whether the recipient has been told of a job's MISMATCH, or is about to be.
+fn has_open_mismatch(key: &Key, overview: &Overview, known: &BTreeMap<Key, LedgerEntry>) -> bool {
+    let mismatch = Some(DiagnosisKind::Mismatch);
+    let sent = known
+        .get(key)
+        .and_then(|entry| Sent::from_entry(entry).kind());
+    let diagnosed = overview.diagnoses.get(key).map(|diagnosis| diagnosis.kind);
+    sent == mismatch || (diagnosed == mismatch && overview.facts(key).has_confirmed_mismatch())
 }
 
 fn notice_id(recipient: &Key, problem: &HostProblem) -> u32 {

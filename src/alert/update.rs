@@ -34,7 +34,7 @@ pub(super) fn updates_for(
     keys.extend(known.keys());
     keys.extend(&forgotten);
 
-    let mut host_notices = hosts::notices_by_key(overview, recipient, now);
+    let mut host_notices = hosts::notices_by_key(overview, recipient, known, now);
     let mut updates = Vec::new();
     // Version 0.2.11 reports a test lease that doctor has left behind, and would do so again after
     // each recovery from this host.

@@ -21,8 +21,8 @@ pub(crate) struct Fleet<'a> {
     pub hosts: Vec<Host<'a>>,
     /// The containers and Pods whose names come and go.
     pub short_lived: Vec<Host<'a>>,
-    /// Whether some job has more hosts than it can remember.
-    pub is_sample: bool,
+    /// The jobs that may have more hosts than they can remember.
+    sampled_keys: BTreeSet<&'a Key>,
 }
 
 #[derive(Debug)]
@@ -115,7 +115,9 @@ impl<'a> Fleet<'a> {
         for state in &overview.schedules {
             let jobs = scheduled_jobs(state, overview);
             if state.may_have_more_hosts() {
-                fleet.is_sample |= jobs.iter().all(|(_, job)| !job.is_short_lived);
+                if jobs.iter().all(|(_, job)| !job.is_short_lived) {
+                    fleet.sampled_keys.insert(state.job.key());
+                }
             } else {
                 let current = jobs.iter().filter(|(_, job)| job.role != Role::Absent);
                 let hosts = current.map(|(host, _)| *host).collect();
@@ -154,6 +156,18 @@ impl<'a> Fleet<'a> {
             }
         }
         fleet
+    }
+
+    /// Returns whether there may be hosts that no job remembers.
+    pub(crate) fn is_sample(&self) -> bool {
+        !self.sampled_keys.is_empty()
+    }
+
+    /// Returns whether these hosts may start a job that has had no room to remember them.
+    pub(crate) fn may_miss_jobs_of(&self, hosts: &[Host<'_>]) -> bool {
+        let jobs = hosts.iter().flat_map(|host| &host.jobs);
+        let known: HashSet<_> = jobs.map(|job| job.key).collect();
+        self.sampled_keys.iter().any(|key| !known.contains(key))
     }
 
     pub(crate) fn all_hosts(&self) -> impl Iterator<Item = &Host<'a>> {

@@ -49,6 +49,14 @@ pub(crate) struct HostProblem {
 /// Returns the problems that have lasted long enough for at least one job. They include the host's
 /// other jobs with the same problem, so that jobs with different times make one message.
 pub(crate) fn host_problems(overview: &Overview) -> Vec<HostProblem> {
+    host_problems_among(overview, |_, _| true)
+}
+
+/// Like [`host_problems`], but counts a job's problem of some kind only if it passes a test.
+pub(crate) fn host_problems_among(
+    overview: &Overview,
+    counts: impl Fn(&Key, HostProblemKind) -> bool,
+) -> Vec<HostProblem> {
     let mut grouped: BTreeMap<_, Vec<(&Key, HostFinding)>> = BTreeMap::new();
     for state in &overview.schedules {
         for finding in state.host_findings() {
@@ -57,8 +65,10 @@ pub(crate) fn host_problems(overview: &Overview) -> Vec<HostProblem> {
                 HostTrouble::TwoUsers(_) => HostProblemKind::TwoUsers,
                 HostTrouble::Lost { .. } => HostProblemKind::Lost,
             };
-            let group = grouped.entry((kind, finding.host.clone())).or_default();
-            group.push((state.job.key(), finding));
+            if counts(state.job.key(), kind) {
+                let group = grouped.entry((kind, finding.host.clone())).or_default();
+                group.push((state.job.key(), finding));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! What `dblock hosts` shows: all hosts, or the jobs of one.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use serde::Serialize;
 
@@ -31,6 +32,8 @@ pub(crate) struct HostJson<'a> {
     last_seen: Option<String>,
     version: Option<String>,
     jobs: usize,
+    /// Whether `jobs` is only a lower bound.
+    may_have_more_jobs: bool,
     differences: Vec<String>,
     problems: Vec<ProblemJson<'a>>,
 }
@@ -75,7 +78,7 @@ impl<'a> HostsView<'a> {
         let cells = rows.iter().map(|row| {
             let name = match row.host {
                 Some(name) => name.to_owned(),
-                None => format!("({} names)", row.names.len()),
+                None => format!("({}+ names)", row.names.len()),
             };
             let hosts = self
                 .fleet
@@ -88,7 +91,11 @@ impl<'a> HostsView<'a> {
                     .map(|at| format_time(at, self.now))
                     .unwrap_or_default(),
                 row.version.clone().unwrap_or_default(),
-                row.jobs.to_string(),
+                format!(
+                    "{}{}",
+                    row.jobs,
+                    if row.may_have_more_jobs { "+" } else { "" }
+                ),
                 row.differences.join("; "),
             ];
             let tone = if row.problems.is_empty() {
@@ -101,8 +108,10 @@ impl<'a> HostsView<'a> {
 
         let mut text = self.verdict(screen) + &advice(self.problems.iter(), screen);
         text += &format!("\n{}", table(&columns, cells, screen));
-        if self.fleet.is_sample {
-            let note = format!("A job remembers up to {ROSTER_MAX} hosts, so there may be more.");
+        if self.fleet.is_sample() {
+            let note = format!(
+                "A job remembers up to {ROSTER_MAX} hosts, so there may be more hosts, and a number with a + may be higher."
+            );
             text += &format!("\n{}", paragraph(&note, screen));
         }
         text
@@ -114,7 +123,7 @@ impl<'a> HostsView<'a> {
             .hosts
             .iter()
             .filter(|host| !host.current_keys().is_empty());
-        let hosts = counted(current.count(), "host");
+        let hosts = counted_at_least(current.count(), "host", self.fleet.is_sample());
         let jobs: BTreeSet<_> = self
             .fleet
             .all_hosts()
@@ -148,7 +157,12 @@ impl<'a> HostsView<'a> {
             (1, _) => "1 host needs attention".to_owned(),
             (count, _) => format!("{count} hosts need attention"),
         };
-        paragraph(&format!("{verdict}. {size}."), screen)
+        let bound = if self.fleet.is_sample() {
+            "At least "
+        } else {
+            ""
+        };
+        paragraph(&format!("{bound}{verdict}. {size}."), screen)
     }
 
     pub(crate) fn list_json(&self) -> Vec<HostJson<'a>> {
@@ -159,7 +173,7 @@ impl<'a> HostsView<'a> {
             .map(|host| HostJson {
                 host: Some(host.name),
                 differences: self.differences(host),
-                ..self.summarize(std::slice::from_ref(host))
+                ..self.summarize(slice::from_ref(host))
             })
             .collect();
 
@@ -175,7 +189,11 @@ impl<'a> HostsView<'a> {
                     last_seen: rfc3339(problem.seen_at),
                     version: None,
                     jobs: problem.keys.len(),
-                    differences: vec![format!("other times for {}", jobs_phrase(&problem.keys))],
+                    may_have_more_jobs: true,
+                    differences: vec![format!(
+                        "other times for {}",
+                        jobs_phrase(&problem.keys, true)
+                    )],
                     problems: self.problems_json(&[name]),
                 });
             }
@@ -192,8 +210,10 @@ impl<'a> HostsView<'a> {
                 .map(|job| job.key)
                 .collect();
             let keys: Vec<_> = keys.into_iter().collect();
-            row.differences
-                .push(format!("short-lived, for {}", jobs_phrase(&keys)));
+            row.differences.push(format!(
+                "short-lived, for {}",
+                jobs_phrase(&keys, row.may_have_more_jobs)
+            ));
             rows.push(row);
         }
         rows
@@ -208,6 +228,7 @@ impl<'a> HostsView<'a> {
             last_seen: latest.and_then(|host| rfc3339(host.last_seen)),
             version: latest.and_then(|host| host.version).map(format_version),
             jobs: keys.len(),
+            may_have_more_jobs: self.fleet.may_miss_jobs_of(hosts),
             differences: Vec::new(),
             problems: self.problems_json(&names),
             names,
@@ -229,6 +250,7 @@ impl<'a> HostsView<'a> {
 
     /// Returns a few words for each way in which a host differs.
     fn differences(&self, host: &Host<'_>) -> Vec<String> {
+        let is_sample = self.fleet.may_miss_jobs_of(slice::from_ref(host));
         let keys_with = |test: fn(&Difference<'_>) -> bool| {
             let differing = host
                 .jobs
@@ -244,7 +266,6 @@ impl<'a> HostsView<'a> {
                 "other times for",
                 keys_with(|it| matches!(it, Difference::Times(_))),
             ),
-            ("not seen for", host.missing_keys()),
             ("lacks", host.lacks.clone()),
             (
                 "other options for",
@@ -255,11 +276,10 @@ impl<'a> HostsView<'a> {
                 keys_with(|it| matches!(it, Difference::User(_))),
             ),
         ];
-        let mut differences: Vec<_> = kinds
-            .iter()
-            .filter(|(_, keys)| !keys.is_empty())
-            .map(|(what, keys)| format!("{what} {}", jobs_phrase(keys)))
-            .collect();
+        let mut differences = Vec::from_iter(self.absence(host, is_sample));
+        for (what, keys) in kinds.iter().filter(|(_, keys)| !keys.is_empty()) {
+            differences.push(format!("{what} {}", jobs_phrase(keys, is_sample)));
+        }
 
         let newest = self
             .fleet
@@ -273,18 +293,52 @@ impl<'a> HostsView<'a> {
         differences
     }
 
+    /// Says since when a host has been missing, for all of its jobs or for some.
+    fn absence(&self, host: &Host<'_>, is_sample: bool) -> Option<String> {
+        let keys = host.missing_keys();
+        let missing = host
+            .jobs
+            .iter()
+            .filter(|job| keys.binary_search(&job.key).is_ok());
+        let last_seen = missing.map(|job| job.last_seen).max()?;
+
+        let since = format_time_with_zone(last_seen, self.now);
+        Some(if host.current_keys().is_empty() {
+            format!("not seen since {since}")
+        } else {
+            format!(
+                "not seen starting {} since {since}",
+                jobs_phrase(&keys, is_sample)
+            )
+        })
+    }
+
+    fn host_summary(&self, host: &Host<'_>) -> String {
+        let name = host.name;
+        let time = format_time_with_zone(host.last_seen, self.now);
+        let version = host.version.map(format_version);
+
+        let count = host.current_keys().len();
+        if count == 0 {
+            let version = version.map(|it| format!(", when it had dblock {it}"));
+            return format!(
+                "{name} has not been seen since {time}{}.",
+                version.unwrap_or_default()
+            );
+        }
+
+        let is_sample = self.fleet.may_miss_jobs_of(slice::from_ref(host));
+        let jobs = counted_at_least(count, "job", is_sample);
+        let version = version.map(|it| format!(" with dblock {it}"));
+        format!(
+            "{name} has {jobs}, and was last seen at {time}{}.",
+            version.unwrap_or_default()
+        )
+    }
+
     /// Returns the problems and the jobs of one host.
     pub(crate) fn host_text(&self, host: &Host<'_>, screen: Option<Screen>) -> String {
-        let version = match host.version {
-            Some(version) => format!(" with dblock {}", format_version(version)),
-            None => String::new(),
-        };
-        let summary = format!(
-            "{} has {}, and was last seen at {}{version}.",
-            host.name,
-            counted(host.current_keys().len(), "job"),
-            format_time_with_zone(host.last_seen, self.now),
-        );
+        let summary = self.host_summary(host);
 
         let columns = [
             column("KEY", KEEP_WHOLE, 0),
@@ -387,11 +441,18 @@ fn paragraph(text: &str, screen: Option<Screen>) -> String {
 }
 
 /// Names one job, and counts several.
-fn jobs_phrase(keys: &[impl ToString]) -> String {
+fn jobs_phrase(keys: &[impl ToString], is_sample: bool) -> String {
     match keys {
         [key] => key.to_string(),
+        _ if is_sample => format!("{}+ jobs", keys.len()),
         _ => counted(keys.len(), "job"),
     }
+}
+
+/// Marks a count from a sample as a lower bound.
+fn counted_at_least(count: usize, noun: &str, is_sample: bool) -> String {
+    let bound = if is_sample { "at least " } else { "" };
+    format!("{bound}{}", counted(count, noun))
 }
 
 fn counted(count: usize, noun: &str) -> String {

@@ -129,6 +129,77 @@ fn a_stale_crontab_gets_one_item_a_day_until_it_is_updated() {
 }
 
 #[test]
+fn a_stale_host_gets_no_notice_about_a_job_whose_mismatch_is_open() {
+    if !may_name_hosts() {
+        return;
+    }
+    let fleet = Fleet::embedded();
+    night(&fleet, 1, 2, &["far", "near"], &THREE);
+
+    // Only runs that are close together are a MISMATCH.
+    let mut changes = Vec::new();
+    for day in 2..=6 {
+        night(&fleet, day, 2, &["far", "near"], &["web-3"]);
+        night(&fleet, day, 3, &["near"], &THREE[..2]);
+        night(&fleet, day, 8, &["far"], &THREE[..2]);
+        changes.extend(alerts(&fleet, day));
+    }
+
+    let (notices, others): (Vec<_>, Vec<_>) = changes
+        .iter()
+        .partition(|change| change.kind.starts_with("suspected"));
+    assert!(
+        others[0].summary.starts_with("near: MISMATCH"),
+        "{changes:?}"
+    );
+    assert!(!notices.is_empty(), "{changes:?}");
+    for notice in notices {
+        assert!(
+            notice.summary.starts_with("far may run twice"),
+            "{notice:?}"
+        );
+    }
+    assert_eq!(
+        listed(&fleet)[0]["problems"][0]["keys"],
+        json!(["far", "near"])
+    );
+}
+
+#[test]
+fn counts_from_a_sample_are_marked_as_lower_bounds() {
+    if !may_name_hosts() {
+        return;
+    }
+    let fleet = Fleet::embedded();
+    let names: Vec<_> = (10..20).map(|number| format!("web-{number}")).collect();
+    let mut hosts: Vec<_> = names.iter().map(String::as_str).collect();
+    for day in 1..=2 {
+        for key in ["a", "b"] {
+            night(&fleet, day, 2, &[key], &hosts);
+            hosts.reverse();
+        }
+    }
+
+    let rows = listed(&fleet);
+    let rows = rows.as_array().expect("rows");
+    for row in rows {
+        assert_eq!(row["may_have_more_jobs"], row["jobs"] != 2, "{row}");
+    }
+    let sampled = rows
+        .iter()
+        .find(|row| row["jobs"] == 1)
+        .expect("a host that one job lacks");
+    let name = sampled["host"].as_str().expect("a name");
+
+    let list = fleet.dblock("hosts").code(0);
+    assert!(list.text().contains("2 jobs on at least "), "{list:?}");
+    let row = list.text().lines().find(|line| line.contains(name));
+    assert!(row.is_some_and(|row| row.contains(" 1+")), "{list:?}");
+    let one = fleet.dblock(&format!("hosts {name}")).code(0);
+    assert!(one.text().contains("has at least 1 job,"), "{one:?}");
+}
+
+#[test]
 fn a_lost_standby_is_reported_once_and_the_advice_removes_it() {
     if !may_name_hosts() {
         return;
@@ -162,6 +233,16 @@ fn a_lost_standby_is_reported_once_and_the_advice_removes_it() {
             .map(|row| row["host"].clone()),
     );
     assert_eq!(names, [json!("web-2"), json!("web-1"), Value::Null]);
+    let absence = rows[0]["differences"][0].as_str().expect("a difference");
+    assert!(
+        absence.starts_with("not seen since ") && absence.contains("02:00"),
+        "{absence}"
+    );
+    let silent = fleet.dblock("hosts web-2").code(0);
+    assert!(
+        silent.text().starts_with("web-2 has not been seen since "),
+        "{silent:?}"
+    );
 
     fleet.dblock("retire --host web-2").code(0);
     assert_eq!(listed(&fleet)[0]["host"], "web-1");
