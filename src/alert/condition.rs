@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::inhibit::maintenance;
 use super::memory::Causes;
 use super::notification::Alert;
 use crate::health::{
     AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts, Overview, TOLERATED_DOWNTIME,
+    maintenance,
 };
 use crate::lock::{Holder, Key, State};
 use crate::schedule::is_usual_duration;

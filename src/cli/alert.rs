@@ -4,16 +4,15 @@ use std::ffi::OsString;
 
 use clap::Args;
 
-use super::StoreArgs;
+use super::{PatternArgs, StoreArgs};
 
 #[derive(Debug, Args)]
 pub(crate) struct AlertArgs {
     /// Give the message to this shell command instead: as text on standard input, and as JSON in $DBLOCK_JSON_FILE
     #[arg(long, value_name = "CMD", value_parser = parse_nonempty_command)]
     pub command: Option<OsString>,
-    /// Watch only keys that match; * matches any text, and ? any character
-    #[arg(long, value_name = "PATTERN")]
-    pub r#match: Option<String>,
+    #[command(flatten)]
+    pub patterns: PatternArgs,
     /// Name of the recipient, which gets each message once; default: the command, or MAILTO, or the user
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,

@@ -5,8 +5,8 @@ use clap::{CommandFactory, Parser, Subcommand};
 use super::{
     AcquireOptions, AlertArgs, BlockOptions, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
     CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, HostsArgs, InitOptions,
-    KeyOnlyArgs, MetricsArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs, RunOptions,
-    StatusArgs, StoreArgs, WithPattern,
+    KeyOnlyArgs, MetricsArgs, PatternArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs,
+    RunOptions, StatusArgs, StoreArgs, WithPattern,
 };
 use crate::lock::Key;
 
@@ -205,14 +205,14 @@ impl Invocation {
         }
     }
 
-    /// Returns the value of `--match`.
-    pub(crate) fn pattern(&self) -> Option<&str> {
+    /// Returns `--match` and `--except`, if the command has those options.
+    pub(crate) fn patterns(&self) -> Option<&PatternArgs> {
         match self {
-            Self::Status(args) => args.r#match.as_deref(),
-            Self::Alert(args) => args.r#match.as_deref(),
-            Self::Block(args) => args.r#match.as_deref(),
-            Self::Unblock(args) => args.r#match.as_deref(),
-            Self::Resolve(args) => args.r#match.as_deref(),
+            Self::Status(args) => Some(&args.patterns),
+            Self::Alert(args) => Some(&args.patterns),
+            Self::Block(args) => Some(&args.patterns),
+            Self::Unblock(args) => Some(&args.patterns),
+            Self::Resolve(args) => Some(&args.patterns),
             _ => None,
         }
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
-use super::StoreArgs;
 use super::values::{parse_key, parse_ttl, parse_up_to_a_month, parse_up_to_a_year};
+use super::{PatternArgs, StoreArgs};
 use crate::durations::HistoryKeep;
 use crate::lock::{Key, Owner, Ttl};
 
@@ -71,14 +71,17 @@ pub(crate) struct BlockOptions {
     pub block: BlockArgs,
 }
 
-// The arguments of a command that takes a pattern in place of its key. A doc comment would replace
+// The arguments of a command that takes patterns in place of its key. A doc comment would replace
 // the help text of that command.
 #[derive(Debug, Args)]
-#[command(mut_arg("key", |key| key.required_unless_present("match")))]
+#[command(mut_arg("key", |key| key.required_unless_present_any(["match", "except"])))]
+#[command(mut_arg("match", |patterns| patterns
+    .help("Instead of KEY, all known keys that match; * matches any text, and ? any character; may be repeated")
+    .conflicts_with_all(["key", "key_option"])))]
+#[command(mut_arg("except", |patterns| patterns.requires("match").conflicts_with_all(["key", "key_option"])))]
 pub(crate) struct WithPattern<A: Args> {
-    /// Instead of KEY, all known keys that match; * matches any text, and ? any character
-    #[arg(long, value_name = "PATTERN", conflicts_with_all = ["key", "key_option"])]
-    pub r#match: Option<String>,
+    #[command(flatten)]
+    pub patterns: PatternArgs,
     #[command(flatten)]
     pub rest: A,
 }

@@ -22,6 +22,7 @@ mod fuzz;
 mod help;
 mod lease;
 mod maintenance;
+mod patterns;
 mod report;
 mod run;
 mod since;
@@ -48,6 +49,7 @@ pub(crate) use maintenance::{
     CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs, ForceReleaseArgs, GcArgs, KeyArgs,
     KeyOnlyArgs, RetireArgs,
 };
+pub(crate) use patterns::PatternArgs;
 pub(crate) use report::{HistoryArgs, HostsArgs, LanesArg, MetricsArgs, StatusArgs};
 pub(crate) use run::LeftoversArg;
 pub(crate) use run::{

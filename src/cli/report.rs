@@ -6,17 +6,18 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::values::parse_key;
-use super::{Since, StoreArgs};
+use super::{PatternArgs, Since, StoreArgs};
 use crate::durations::positive_duration;
 use crate::lock::Key;
 
 #[derive(Debug, Args)]
+#[command(mut_arg("match", |patterns| patterns.conflicts_with("which")))]
+#[command(mut_arg("except", |patterns| patterns.conflicts_with("which")))]
 pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
-    /// Show only keys that match; * matches any text, and ? any character
-    #[arg(long, value_name = "PATTERN", conflicts_with = "which")]
-    pub r#match: Option<String>,
+    #[command(flatten)]
+    pub patterns: PatternArgs,
     /// Show only what HOST holds, waits for or ran last; its case and domain are optional
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 
 use anyhow::Error;
 
-use super::listing::{RowFilter, did_you_mean, read_overview};
+use super::listing::{KeyPatterns, RowFilter, did_you_mean, read_overview};
 use super::session::{Session, required_key};
 use super::shared::batches::for_each_batch;
 use super::shared::operator_entries;
@@ -29,28 +29,30 @@ pub(super) fn resolve(
     mut session: Session,
     args: &WithPattern<ResolveArgs>,
 ) -> Result<Exit, Error> {
-    match &args.r#match {
-        Some(pattern) => resolve_all(session, pattern, &args.rest),
-        None => {
-            let key = required_key(&args.rest.key)?;
-            let overview =
-                read_with_history(&mut session, &RowFilter::for_keys(vec![key.clone()]))?;
-            match refusal(&mut session, &overview, key) {
-                Some(exit) => Ok(exit),
-                None => resolve_keys(&mut session, slice::from_ref(key), &args.rest.reason),
-            }
-        }
+    if !args.patterns.is_empty() {
+        return resolve_all(session, &KeyPatterns::new(&args.patterns), &args.rest);
+    }
+
+    let key = required_key(&args.rest.key)?;
+    let overview = read_with_history(&mut session, &RowFilter::for_keys(vec![key.clone()]))?;
+    match refusal(&mut session, &overview, key) {
+        Some(exit) => Ok(exit),
+        None => resolve_keys(&mut session, slice::from_ref(key), &args.rest.reason),
     }
 }
 
-fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Result<Exit, Error> {
+fn resolve_all(
+    mut session: Session,
+    patterns: &KeyPatterns,
+    args: &ResolveArgs,
+) -> Result<Exit, Error> {
     let console = session.console;
     if !args.yes && !output::can_ask() {
         let why = "there is no terminal to ask for confirmation: use --yes";
         return Err(ConfigError::Usage(why.into()).into());
     }
 
-    let filter = RowFilter::matching(Some(pattern));
+    let filter = RowFilter::matching(patterns);
     let overview = read_with_history(&mut session, &filter)?;
     let mut resolvable = overview.keys();
     resolvable.retain(|key| {
@@ -74,7 +76,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     }
     if keys.is_empty() && running.is_empty() {
         console.warn(&format_args!(
-            "no key matching '{pattern}' has anything to resolve"
+            "no key matching {patterns} has anything to resolve"
         ));
         return Ok(Status::NotHeld.into());
     }

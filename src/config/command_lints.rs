@@ -52,9 +52,9 @@ fn claimed_key(invocation: &Invocation) -> Option<&Key> {
 }
 
 fn key_or_pattern(invocation: &Invocation) -> Option<String> {
-    match invocation.pattern() {
-        Some(text) => check_key_pattern(text),
-        None => check_lookalike_characters(claimed_key(invocation)?.as_str()),
+    match claimed_key(invocation) {
+        Some(key) => check_lookalike_characters(key.as_str()),
+        None => invocation.patterns()?.all().find_map(check_key_pattern),
     }
 }
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use super::facts::Facts;
-use super::kind::Gravity;
+use super::kind::{DiagnosisKind, Gravity};
+use super::maintenance;
 use super::overview::Overview;
 use super::service;
 use crate::lock::{HolderDisplay, Key, State};
@@ -111,13 +112,26 @@ impl CheckResult {
     }
 
     /// The level depends on the schedule and not on the kind of trouble: an overdue job is
-    /// critical whatever keeps it from running.
+    /// critical whatever keeps it from running, unless that is a planned pause.
     fn add_trouble(&mut self, facts: Facts<'_>, diagnosis: &Diagnosis) {
         let key = facts.key;
-        if let Some(schedule) = facts.schedule
-            && (schedule.job.is_overdue() || schedule.job.is_overdue_by_replaced_times())
-        {
+        let overdue_schedule = facts
+            .schedule
+            .filter(|state| state.job.is_overdue() || state.job.is_overdue_by_replaced_times());
+        if overdue_schedule.is_some() {
             self.overdue += 1;
+        }
+
+        if overdue_schedule.is_some()
+            && let Some(planned) = planned_pause(facts, diagnosis)
+        {
+            let level = if planned.kind == DiagnosisKind::Mismatch {
+                Level::Warning
+            } else {
+                Level::Ok
+            };
+            self.add(level, format!("\"{key}\""), Some(&planned));
+        } else if let Some(schedule) = overdue_schedule {
             let since = match schedule.job.last_success() {
                 Some((_host, at)) => at,
                 None => schedule.job.done_or_created_at(),
@@ -194,5 +208,16 @@ impl CheckResult {
             .filter(|(level, _)| *level == worst)
             .map(|(_, text)| text.as_str())
             .collect()
+    }
+}
+
+/// Returns what to say about an overdue job, if a planned pause has skipped its runs.
+fn planned_pause(facts: Facts<'_>, diagnosis: &Diagnosis) -> Option<Diagnosis> {
+    if !maintenance::has_skipped_the_open_runs(facts) {
+        return None;
+    }
+    match diagnosis.kind {
+        DiagnosisKind::Mismatch => Some(diagnosis.clone()),
+        kind => maintenance::diagnosis(kind, facts),
     }
 }

@@ -11,6 +11,7 @@ mod failed_step;
 mod fleet;
 mod host_problems;
 mod kind;
+pub(crate) mod maintenance;
 pub(crate) mod mismatch;
 mod overview;
 mod past;

@@ -1,5 +1,5 @@
-//! Hides the secrets in a job's command and output before they are stored, and those in a command
-//! again when it is shown. Pure.
+//! Hides the secrets in a job's command and output before they are stored, and again when they
+//! are shown. Pure.
 //!
 //! It knows the usual forms, not every program's: see dblock(1). It reads a script as a shell
 //! would, searches the values of its words, and traces each secret back to the text as it was
@@ -13,6 +13,7 @@
 //! | `script.rs`, `ends.rs` | the words of a script; where its quotes and substitutions end |
 //! | `arguments.rs`, `position.rs` | what earlier words mean for the next; which word is the program |
 //! | `embedded.rs`, `logins.rs` | secrets inside a word: in a query, a form or JSON; in a URL's login |
+//! | `lists.rs` | the items of a printed list, such as `['mysql', '-pSECRET']` |
 //! | `names.rs`, `inner_words.rs`, `rules.rs` | which names and options stand for a secret |
 //! | `variables.rs` | the values of secret environment variables |
 //! | `spans.rs` | the places of secrets, and the text without them |
@@ -26,6 +27,7 @@ mod frozen;
 mod inner_words;
 #[cfg(test)]
 mod key_tests;
+mod lists;
 mod logins;
 mod names;
 mod position;
@@ -39,6 +41,7 @@ mod variables;
 use std::mem;
 
 use self::arguments::ArgumentContext;
+use self::lists::{ListPart, parts_of_lists};
 use self::names::is_name_char;
 use self::position::Position;
 use self::rules::Rules;
@@ -105,6 +108,10 @@ fn mask_words(words: &[String], values: &SecretValues, search: Search) -> Vec<St
     let mut masked = Vec::with_capacity(words.len());
     for (word, mut secrets) in words.iter().zip(values.find_in_words(words)) {
         secrets.extend(secrets_in_argument(word, word, &arguments, search));
+        // A command's stored text goes into checksums, so its lists are masked only for display.
+        if search.is_stored {
+            secrets.extend(secrets_in_lists(word));
+        }
         masked.push(mask_spans(word, secrets));
         arguments.remember_word(word, word);
     }
@@ -114,6 +121,7 @@ fn mask_words(words: &[String], values: &SecretValues, search: Search) -> Vec<St
 /// Returns a job's output with `***` in place of each secret, and of each of the `values`.
 pub(crate) fn mask_output(text: &str, values: &SecretValues) -> String {
     let mut secrets = values.find_in_text(text);
+    secrets.extend(secrets_in_lists(text));
     let mut offset = 0;
     // Each line is searched alone, so that an apostrophe does not quote the lines after it.
     for line in text.split('\n') {
@@ -121,6 +129,40 @@ pub(crate) fn mask_output(text: &str, values: &SecretValues) -> String {
         offset += line.len() + 1;
     }
     mask_spans(text, secrets)
+}
+
+/// Returns stored output as it may be shown or sent. The version that stored it may have known fewer
+/// kinds of secret, or masked none.
+pub(crate) fn shown_output(stored: &str) -> String {
+    mask_output(stored, &SecretValues::default())
+}
+
+/// Returns the secrets in the printed lists of a text, each of which is read as a command.
+fn secrets_in_lists(text: &str) -> Secrets {
+    let search = Search::new(Rules::Current);
+    let new_command = || ArgumentContext::new(Position::default(), search.rules);
+
+    let mut arguments = new_command();
+    let mut secrets = Vec::new();
+    for part in parts_of_lists(text) {
+        match part {
+            ListPart::Start => arguments = new_command(),
+            ListPart::InnerStart => arguments.remember_separator("("),
+            ListPart::InnerEnd => arguments.remember_separator(")"),
+            ListPart::Item(span) => {
+                let item = &text[span.clone()];
+                let mut found = secrets_in_argument(item, item, &arguments, search);
+                found.retain(|secret| !is_usual_variable(&item[secret.start..]));
+                secrets.extend(shifted(found, span.start));
+                arguments.remember_word(item, item);
+            }
+        }
+    }
+    secrets
+}
+
+fn is_usual_variable(text: &str) -> bool {
+    text.starts_with('$') && starts_with_usual_expansion(text)
 }
 
 /// Returns the secrets in a line that may be a message, a command, JSON or a header.
@@ -249,7 +291,7 @@ fn assigns_variable(script: &str, at: usize) -> bool {
     let (name, value) = script.split_at(at);
     let value = value.trim_start_matches('"');
     let is_assignment = !name.starts_with('-') && name.ends_with('=');
-    is_assignment && value.starts_with('$') && starts_with_usual_expansion(value)
+    is_assignment && is_usual_variable(value)
 }
 
 /// Returns the value of `NAME=VALUE`, or else the whole word. In `--rsh='sshpass -p SECRET ssh'`,

@@ -517,5 +517,65 @@ fn masking_takes_time_in_proportion_to_the_command() {
             mask_for_job_id(command);
         }
         secrets_in_word(text);
+        secrets_in_lists(&format!("[{text}"));
     });
+}
+
+#[test]
+fn a_printed_list_is_read_as_a_command() {
+    for line in [
+        "Command '['mysqldump', '-pX', 'shop']' returned non-zero exit status 2.",
+        "args=('mysql', '-u', 'root', '-pX')",
+        "[b'redis-cli', b'-a', b'X', b'save']",
+        "[PosixPath('/usr/bin/mysqldump'), '-pX']",
+        "['backup', '--password', 'X', '--all']",
+        "['curl', '-H', 'Authorization: X', '-u', 'me:X']",
+        "['sh', '-c', 'mysqldump -pX shop']",
+        "[['tar', 'c'], ['mysql', '-pX']]",
+        "spawn('mysql', [ '-pX' ])",
+        r#"{"cmd":["sshpass","-p","X","ssh"],"rc":1}"#,
+        r#"{"msg": "ran [\"mysql\", \"-pX\"]"}"#,
+        "\"cmd\": [\n    \"mysqldump\",\n    \"-pX\"\n]",
+        r#"[]string{"mysqldump", "-pX"}"#,
+        "cannot run [mysqldump, -pX, shop]: exit 2",
+        "exec [mysqldump -pX]",
+        "cut off: ['mysqldump', '-pX",
+    ] {
+        for secret in ["tulip4711", "tu,l]ip(é"] {
+            let masked = shown_output(&line.replace('X', secret));
+            for piece in ["tul", "tu,", "4711", "]ip", "é"] {
+                assert!(!masked.contains(piece), "{masked}");
+            }
+            assert_eq!(shown_output(&masked), masked);
+        }
+    }
+
+    let python = r#"['mysqldump', '-pX', "-pit's", '-pa\'b"c', 'shop']"#;
+    let masked = r#"['mysqldump', '-p***', "-p***", '-p***', 'shop']"#;
+    assert_eq!(shown_output(python), masked);
+}
+
+#[test]
+fn lists_without_a_secret_stay_as_they_are() {
+    for text in [
+        "['find', '/var/lib/mysql', '-print']",
+        "['mysql', 'shop'] and then ['ssh', '-p22']",
+        "['mysql', '-p$PASSWORD']",
+        "missing: ['password', 'token', 'user']",
+        "[mysql is down\nssh -p22 web-1",
+        "[[]] [''] ('",
+    ] {
+        assert_eq!(shown_output(text), text);
+    }
+}
+
+#[test]
+fn a_list_in_a_command_is_masked_for_display_but_changes_no_key_and_no_checksum() {
+    let script = "run(['mysqldump','-pX'])";
+    assert_eq!(masked(&["python3", script]), format!("python3|{script}"));
+
+    let stored = format!("python3 {}", shell::quote(script));
+    assert!(!has_password(&stored));
+    assert_eq!(without_passwords(&stored), stored);
+    assert!(shown_command(&stored).contains("-p***"));
 }

@@ -124,7 +124,7 @@ impl ScheduleState {
         }
     }
 
-    fn kind_of_gap(&self, first: StoreTime, last: StoreTime) -> MissKind {
+    pub(crate) fn kind_of_gap(&self, first: StoreTime, last: StoreTime) -> MissKind {
         // An earlier version that ends the gap does not remove begun runs from the maintenance
         // window, so check for one here.
         let gap = Missed {

@@ -143,6 +143,8 @@ mod commands {
     mod mismatches;
     mod month;
     mod once_only;
+    mod patterns;
+    mod pauses;
     mod prefer;
     mod rerun_variables;
     mod resolve;
@@ -151,6 +153,7 @@ mod commands {
     mod run;
     mod safe_defaults;
     mod schedules;
+    mod secrets_in_output;
     mod services;
     mod sick_host;
     mod silences;

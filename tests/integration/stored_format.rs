@@ -9,6 +9,7 @@ use nix::unistd::{User, geteuid, gethostname};
 use serde_json::Value;
 
 use crate::support::dblock::Dblock;
+use crate::support::host_names::{may_name_hosts, on_host_with_mail};
 use crate::support::store::TestStore;
 use crate::support::{on_sql_stores, wait};
 
@@ -177,10 +178,14 @@ fn diagnoses_keep_their_texts() {
 /// Under another key, a recipient would get every notification once more.
 #[test]
 fn recipients_keep_the_keys_of_their_ledgers() {
-    let ledger_of = |line: &str| {
+    if !may_name_hosts() {
+        return;
+    }
+    let ledger_of = |line: &str, has_sendmail| {
         let store = TestStore::embedded();
         fail(&store);
-        store.shell(line).run().code(0);
+        let host = on_host_with_mail("web-1", has_sendmail);
+        store.shell(&format!("{host} env {line}")).run().code(0);
         columns(&store, 1000, "lock_key").concat()
     };
     for (line, key) in [
@@ -199,11 +204,22 @@ fn recipients_keep_the_keys_of_their_ledgers() {
             "dblock-alert-b5d06ff0",
         ),
         ("MAILTO=root dblock alert", "dblock-alert-0fe825cf"),
+        ("dblock alert", "dblock-alert-0fe825cf"),
+        (
+            "dblock alert --name ops --match 'k*' --except b --match a",
+            "dblock-alert-751d6e18",
+        ),
     ] {
-        assert_eq!(ledger_of(line), key, "{line}");
+        assert_eq!(ledger_of(line, true), key, "{line}");
     }
-    let to_the_user = format!("MAILTO='{}' dblock alert", user_name());
-    assert_eq!(ledger_of("dblock alert"), ledger_of(&to_the_user));
+
+    for (line, key) in [
+        ("dblock alert --command cat", "dblock-alert-7d198cad"),
+        ("dblock alert --name ops", "dblock-alert-53af0286"),
+        ("dblock alert", "dblock-alert-add476ff"),
+    ] {
+        assert_eq!(ledger_of(line, false), key, "without sendmail: {line}");
+    }
 }
 
 /// With another checksum, a declaration would not notice that a job has left its crontab.

@@ -6,6 +6,7 @@
 mod files;
 mod ledger_lock;
 mod recipient;
+mod unmatched;
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -15,8 +16,9 @@ use anyhow::Error;
 use self::files::{MemoryFile, OutageMark};
 use self::ledger_lock::LedgerLock;
 use self::recipient::{Recipient, Undelivered};
+use self::unmatched::UnmatchedPatterns;
 use super::listing::{
-    FormerKeys, Purpose, RowFilter, keys_in_use, read_overview_with_output, read_runs,
+    FormerKeys, KeyPatterns, Purpose, RowFilter, keys_in_use, read_overview_with_output, read_runs,
 };
 use super::session::{FEW_KEYS, Session};
 use super::shared::batches::for_each_batch;
@@ -65,9 +67,11 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         memory_file.read(),
         outage_mark.since(),
     );
-    let mut host = Host::new(session, recipient, outage_mark, Some(memory_file));
-    let result = host.run_round(&mut round, RowFilter::matching(args.r#match.as_deref()));
+    let mut host = Host::new(session, args, recipient, outage_mark, Some(memory_file));
+    let filter = RowFilter::matching(&KeyPatterns::new(&args.patterns));
+    let result = host.run_round(&mut round, filter);
     host.save_memory(&round.memory);
+    host.unmatched.search_and_warn(&mut host.session);
     Ok(host
         .finish_round(result)?
         .unwrap_or(Status::Unavailable.into()))
@@ -92,7 +96,7 @@ fn report_broken_settings(
         clock::host_time(),
     );
 
-    let mut host = Host::new(session, recipient, outage_mark, None);
+    let mut host = Host::new(session, args, recipient, outage_mark, None);
     let result = round.carry_out(&plan, &mut host);
     host.finish_round(result).map(drop)
 }
@@ -103,6 +107,7 @@ struct Host {
     outage_mark: OutageMark,
     /// `None` if the settings are broken, because the file is named after the store.
     memory_file: Option<MemoryFile>,
+    unmatched: UnmatchedPatterns,
     lock: Option<LedgerLock>,
     started: Tick,
     /// Whether another host has notified the recipient since this one started.
@@ -114,12 +119,14 @@ struct Host {
 impl Host {
     fn new(
         session: Session,
+        args: &AlertArgs,
         recipient: Recipient,
         outage_mark: OutageMark,
         memory_file: Option<MemoryFile>,
     ) -> Self {
         Self {
             progress: ProgressLine::shown_if_slow(session.console),
+            unmatched: UnmatchedPatterns::new(&args.patterns, &session),
             messages_sent: 0,
             session,
             recipient,
@@ -241,6 +248,7 @@ impl Host {
             return self.read_and_plan(round, filter);
         }
 
+        self.unmatched.note_keys(overview.keys());
         self.reread_just_ended_keys(&mut overview, stored.now)?;
         if let Some(keys) = round.keys_to_read_after_outage(&overview)? {
             read_runs(&mut self.session, &keys, Purpose::Diagnosis, &mut overview)?;

@@ -12,8 +12,10 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 
 use crate::alert::KeyUpdate;
 use crate::cli::AlertArgs;
+use crate::commands::listing::KeyPatterns;
 use crate::commands::local::daily_mail::{self, DailyMail};
 use crate::commands::local::destination::stdout_screen;
+use crate::commands::local::programs::can_send_mail;
 use crate::commands::session::Session;
 use crate::config;
 use crate::job::hook::{HookError, RunningHook};
@@ -87,12 +89,20 @@ impl Recipient {
             (None, None) if stdout_screen().is_some() => ("terminal", who.user.into()),
             (None, None) => ("mail", config::mail_to().unwrap_or(who.user.into())),
         };
-        let pattern = args.r#match.as_deref().unwrap_or("*");
-        let identity = [kind.as_bytes(), name.as_bytes(), pattern.as_bytes()].join(&0);
+        // Without a mail program, cron discards or logs what the entry prints. Such hosts share a
+        // ledger of their own, so that they cannot use up the messages of a host that can mail.
+        let is_unmailed = args.command.is_none() && stdout_screen().is_none() && !can_send_mail();
+        let kind = if is_unmailed {
+            &format!("unmailed {kind}")
+        } else {
+            kind
+        };
+        let patterns = KeyPatterns::new(&args.patterns).identity();
+        let identity = [kind.as_bytes(), name.as_bytes(), patterns.as_bytes()].join(&0);
         let checksum = crc32fast::hash(&identity);
 
         let mail = args.command.as_ref().and_then(|command| {
-            let subject = format!("{} {pattern} {}", name.display(), command.display());
+            let subject = format!("{} {patterns} {}", name.display(), command.display());
             DailyMail::for_unscheduled_command("dblock-undelivered", &subject, session)
         });
 

@@ -9,7 +9,8 @@ use std::time::Duration;
 use anyhow::Error;
 
 use super::listing::{
-    FormerKeys, RowFilter, did_you_mean, find_similar_key, for_each_row, is_unknown, read_overview,
+    FormerKeys, KeyPatterns, RowFilter, did_you_mean, find_similar_key, for_each_row, is_unknown,
+    read_overview,
 };
 use super::session::{Session, required_key};
 use super::shared::batches::for_each_batch;
@@ -18,8 +19,10 @@ use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
 use crate::crontab;
 use crate::exit::{Exit, Status};
+use crate::health::Overview;
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
+use crate::output::sentences::{format_end_time, note_suffix, user_at_host};
 use crate::output::text::list_first_names;
 use crate::output::{self, Console, Suggester, command_for_key};
 use crate::problem::problem;
@@ -32,8 +35,8 @@ use crate::store::StoreError;
 const PATTERN_COMMAND: [&str; 3] = ["dblock", "block", "--match"];
 
 pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> Result<Exit, Error> {
-    if let Some(pattern) = &args.r#match {
-        return block_all(session, pattern, &args.rest);
+    if !args.patterns.is_empty() {
+        return block_all(session, &KeyPatterns::new(&args.patterns), &args.rest);
     }
 
     let wait = args.rest.wait;
@@ -102,8 +105,8 @@ pub(super) fn unblock(
     mut session: Session,
     args: &WithPattern<KeyOnlyArgs>,
 ) -> Result<Exit, Error> {
-    if let Some(pattern) = &args.r#match {
-        return unblock_all(session, pattern);
+    if !args.patterns.is_empty() {
+        return unblock_all(session, &KeyPatterns::new(&args.patterns));
     }
 
     let key = required_key(&args.rest.key)?;
@@ -122,11 +125,15 @@ pub(super) fn unblock(
 
 /// Blocks all known keys that match. An existing block that lasts longer is kept, because somebody
 /// has stopped that job for another reason.
-fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Result<Exit, Error> {
+fn block_all(
+    mut session: Session,
+    patterns: &KeyPatterns,
+    options: &BlockOptions,
+) -> Result<Exit, Error> {
     let args = &options.block;
     let console = session.console;
 
-    let mut filter = RowFilter::matching(Some(pattern));
+    let mut filter = RowFilter::matching(patterns);
     filter.former_keys = FormerKeys::All;
     let overview = read_overview(&mut session, &filter)?;
     if let Some(unread) = &overview.unread {
@@ -138,7 +145,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     keys.retain(|key| !Ledger::is_key(key));
     if keys.is_empty() {
         console.warn(&format_args!(
-            "no known key matches '{pattern}', so nothing is blocked; see 'dblock status --all'"
+            "no known key matches {patterns}, so nothing is blocked; see 'dblock status --all'"
         ));
         return Ok(Status::NotHeld.into());
     }
@@ -158,7 +165,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     };
     let mut running = Vec::new();
     // A job may have started while the blocks were being placed.
-    let listed = for_each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
+    let listed = for_each_row(&mut session, &RowFilter::matching(patterns), |row| {
         if row.state.is_live() && keys.contains(&row.grant.key) {
             running.push(row.grant.key);
         }
@@ -176,6 +183,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
         "still held (a block doesn't stop running jobs)",
         &running,
     );
+    warn_of_replaced_pauses(console, &overview, &blocked);
     if let Err(error) = listed {
         console.warn(&format_args!(
             "cannot tell which of these keys are still held: {error}"
@@ -198,20 +206,35 @@ fn has_longer_block(rows: &[Holder], duration: Option<Duration>) -> bool {
         .any(|block| block.has_no_end() || duration.is_some_and(|length| block.remaining > length))
 }
 
-/// Ends a maintenance. A job that somebody has stopped until further notice stays blocked.
-fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
+/// Names each pause whose block has been replaced, because `unblock --match` will now end it.
+fn warn_of_replaced_pauses(console: Console, before: &Overview, blocked: &[Key]) {
+    let rows = blocked.iter().flat_map(|key| before.rows_of(key));
+    for pause in rows.filter(|row| is_blocked_by_name(row)) {
+        console.warn(&format_args!(
+            "\"{}\" was paused by {} until {}{}, and this block replaces that pause; to keep it, \
+             block the key by name again before you run 'dblock unblock --match'",
+            pause.grant.key,
+            user_at_host(&pause.claimant),
+            format_end_time(pause, before.now),
+            note_suffix(&pause.claimant)
+        ));
+    }
+}
+
+/// Ends a maintenance. A job that somebody has paused by name stays blocked.
+fn unblock_all(mut session: Session, patterns: &KeyPatterns) -> Result<Exit, Error> {
     let console = session.console;
     let mut blocked = Vec::new();
     let mut kept = Vec::new();
-    for_each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
-        if must_be_unblocked_by_name(&row) {
-            kept.push(row.grant.key);
-        } else if row.state == State::Blocked {
+    for_each_row(&mut session, &RowFilter::matching(patterns), |row| {
+        if is_blocked_by_pattern(&row) {
             blocked.push(row.grant.key);
+        } else if is_blocked_by_name(&row) {
+            kept.push(row.grant.key);
         }
     })?;
     if blocked.is_empty() && kept.is_empty() {
-        console.warn(&format_args!("no blocked key matches '{pattern}'"));
+        console.warn(&format_args!("no blocked key matches {patterns}"));
         return Ok(Status::NotHeld.into());
     }
 
@@ -230,12 +253,16 @@ fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
     })
 }
 
-fn must_be_unblocked_by_name(row: &Holder) -> bool {
-    row.has_no_end() && row.claimant.command != PATTERN_COMMAND.join(" ")
+fn is_blocked_by_pattern(row: &Holder) -> bool {
+    row.state == State::Blocked && row.claimant.command == PATTERN_COMMAND.join(" ")
+}
+
+fn is_blocked_by_name(row: &Holder) -> bool {
+    row.state == State::Blocked && !row.is_settling() && !is_blocked_by_pattern(row)
 }
 
 fn describe_kept_blocks(keys: &[Key]) -> String {
-    let why = "until further notice, by name or by an older dblock";
+    let why = "by name, or by a dblock older than 0.3.0";
     match keys {
         [key] => format!(
             "\"{key}\" stays blocked: it was blocked {why}; to unblock it, run '{}'",
@@ -244,7 +271,7 @@ fn describe_kept_blocks(keys: &[Key]) -> String {
         _ => format!(
             "{} keys stay blocked: {}. They were blocked {why}; to unblock one, run '{}'",
             keys.len(),
-            list_first_names(keys),
+            Vec::from_iter(keys.iter().map(Key::as_str)).join(", "),
             Suggester::current().command("unblock KEY")
         ),
     }

@@ -179,7 +179,7 @@ fn read_failure_outputs(
         .filter(|entry| entry.is_failure())
         .map(|entry| entry.grant.clone())
         .collect();
-    session.ask_if_permitted(|store| store.outputs(&grants))
+    listing::read_outputs(session, &grants)
 }
 
 fn read_contexts(
@@ -282,8 +282,7 @@ fn draw_chart(
         chart.trim_empty_beginning();
     }
 
-    let outputs = session
-        .ask_if_permitted(|store| store.outputs(&view::runs_with_quotable_output(&chart)))?;
+    let outputs = listing::read_outputs(&mut session, &view::runs_with_quotable_output(&chart))?;
     let text = match &args.html {
         None => view::render_chart(&chart, &overview, &outputs, stdout_screen()),
         Some(_) => view::render_page(&chart, &skips, &overview, &outputs),

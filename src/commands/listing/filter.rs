@@ -1,8 +1,7 @@
 //! Which keys and rows a command shows.
 
-use wildmatch::WildMatch;
-
 use super::former_keys::FormerKeys;
+use super::patterns::KeyPatterns;
 use crate::cli::StatusArgs;
 use crate::commands::local::destination::stdout_screen;
 use crate::health::{Overview, Past};
@@ -26,7 +25,7 @@ pub(in crate::commands) enum Purpose {
 pub(in crate::commands) struct RowFilter {
     /// Sorted and unique. Empty means all keys.
     pub(in crate::commands) keys: Vec<Key>,
-    pattern: Option<WildMatch>,
+    patterns: KeyPatterns,
     host: Option<String>,
     expired: bool,
     /// Whether the list may be longer than the screen.
@@ -42,7 +41,7 @@ impl RowFilter {
     pub(in crate::commands) fn from_args(args: &StatusArgs) -> Self {
         // A search on a terminal must also find healthy history-only keys.
         let is_search =
-            (args.r#match.is_some() || args.host.is_some()) && stdout_screen().is_some();
+            (!args.patterns.is_empty() || args.host.is_some()) && stdout_screen().is_some();
         let former_keys = if args.check || args.expired {
             // History-only keys raise no alarm, and reading them all could make a monitoring check time out.
             FormerKeys::None
@@ -54,7 +53,7 @@ impl RowFilter {
 
         Self {
             keys: args.keys.get(),
-            pattern: args.r#match.as_deref().map(WildMatch::new),
+            patterns: KeyPatterns::new(&args.patterns),
             host: args.host.clone(),
             expired: args.expired,
             all: args.all,
@@ -76,9 +75,9 @@ impl RowFilter {
         }
     }
 
-    pub(in crate::commands) fn matching(pattern: Option<&str>) -> Self {
+    pub(in crate::commands) fn matching(patterns: &KeyPatterns) -> Self {
         Self {
-            pattern: pattern.map(WildMatch::new),
+            patterns: patterns.clone(),
             ..Self::default()
         }
     }
@@ -88,9 +87,7 @@ impl RowFilter {
         if is_other_key || key.is_for_trial() {
             return false;
         }
-        self.pattern
-            .as_ref()
-            .is_none_or(|pattern| pattern.matches(key.as_str()))
+        self.patterns.selects(key)
     }
 
     fn shows_host(&self, host: Option<&str>) -> bool {
@@ -183,7 +180,7 @@ impl RowFilter {
     }
 
     pub(super) fn has_pattern(&self) -> bool {
-        self.pattern.is_some()
+        !self.patterns.is_empty()
     }
 
     pub(in crate::commands) fn only_key(&self) -> Option<&Key> {

@@ -2,6 +2,7 @@
 
 mod filter;
 mod former_keys;
+mod patterns;
 mod reader;
 mod rows;
 mod runs;
@@ -10,8 +11,9 @@ mod text;
 
 pub(super) use self::filter::{Purpose, RowFilter};
 pub(super) use self::former_keys::{FormerKeys, for_each_batch_of_keys, keys_in_use};
+pub(super) use self::patterns::{KeyPatterns, PatternSet};
 pub(super) use self::reader::{
-    read_overview, read_overview_with_output, read_overview_without_history,
+    read_outputs, read_overview, read_overview_with_output, read_overview_without_history,
 };
 pub(super) use self::rows::{for_each_row, waiters};
 pub(super) use self::runs::{is_by_other_command, last_success, read_runs};

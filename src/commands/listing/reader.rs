@@ -9,7 +9,8 @@ use super::rows::{for_each_row, waiters};
 use super::runs::{read_runs, read_runs_of_all_keys};
 use crate::commands::session::Session;
 use crate::health::{Deadlock, Overview};
-use crate::lock::Key;
+use crate::lock::{Grant, Key};
+use crate::masking::shown_output;
 use crate::output::Suggester;
 use crate::store::Declarations;
 use crate::system::clock;
@@ -69,13 +70,24 @@ pub(in crate::commands) fn read_overview_with_output(
     failed_runs.truncate(MAX_OUTPUTS);
 
     if !failed_runs.is_empty() && overview.unread.is_none() {
-        overview.outputs = session
-            .ask_if_permitted(|store| store.outputs(&failed_runs))?
+        overview.outputs = read_outputs(session, &failed_runs)?
             .into_iter()
             .map(|(grant, text)| (grant.key, text))
             .collect();
     }
     Ok(overview)
+}
+
+/// Returns the kept output of runs, as it may be shown or sent.
+pub(in crate::commands) fn read_outputs(
+    session: &mut Session,
+    runs: &[Grant],
+) -> Result<HashMap<Grant, String>, Error> {
+    let mut outputs = session.ask_if_permitted(|store| store.outputs(runs))?;
+    for text in outputs.values_mut() {
+        *text = shown_output(text);
+    }
+    Ok(outputs)
 }
 
 /// Reads the rows, the schedules, the services and the waiters, and diagnoses nothing.

@@ -3,4 +3,5 @@
 pub(super) mod daily_mail;
 pub(super) mod destination;
 pub(super) mod host;
+pub(super) mod programs;
 pub(super) mod state_file;

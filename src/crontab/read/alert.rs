@@ -1,5 +1,7 @@
 //! An entry that starts `dblock alert`, and where its messages go.
 
+use std::collections::BTreeSet;
+
 use super::arguments::position_of_dblock;
 use super::job_line::JobLine;
 use crate::cli::CrontabFormat as Format;
@@ -83,27 +85,31 @@ pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<
 /// of the options that choose its store and its keys.
 pub(in crate::crontab) fn mailed_alerts_without_name<'a>(
     job: &'a JobLine<'_>,
-) -> Option<[Option<&'a str>; 3]> {
+) -> Option<[BTreeSet<&'a str>; 4]> {
     let rest = tokens_after_alert(job)?;
     let sets_mailto = job
         .tokens
         .iter()
         .any(|word| word.text.starts_with("MAILTO="));
-    let is_named = sets_mailto || option_value(rest, "--name").is_some();
+    let is_named = sets_mailto || !option_values(rest, "--name").is_empty();
     if is_named || rest.iter().any(may_deliver_alerts) {
         return None;
     }
-    Some(["--url", "--config", "--match"].map(|name| option_value(rest, name)))
+    Some(["--url", "--config", "--match", "--except"].map(|name| option_values(rest, name)))
 }
 
-fn option_value<'a>(words: &'a [ShellToken], name: &str) -> Option<&'a str> {
-    let at = words
-        .iter()
-        .position(|word| word.text.split('=').next() == Some(name))?;
-    match words[at].text.split_once('=') {
-        Some((_, value)) => Some(value),
-        None => Some(&words.get(at + 1)?.text),
+fn option_values<'a>(words: &'a [ShellToken], name: &str) -> BTreeSet<&'a str> {
+    let mut values = BTreeSet::new();
+    for (at, word) in words.iter().enumerate() {
+        if word.text == name {
+            values.extend(words.get(at + 1).map(|value| &*value.text));
+        } else if let Some((option, value)) = word.text.split_once('=')
+            && option == name
+        {
+            values.insert(value);
+        }
     }
+    values
 }
 
 /// Returns whether a token after `dblock alert` may send the alerts by other means than cron's mail.

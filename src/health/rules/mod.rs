@@ -8,6 +8,7 @@ use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::{Facts, remaining_time_limit};
 use super::failed_step;
 use super::kind::DiagnosisKind;
+use super::maintenance;
 use super::mismatch;
 use super::past::RUNS_JUDGED;
 use super::service;
@@ -17,7 +18,7 @@ use crate::masking::without_passwords;
 use crate::output::sentences::{describe_obstacle, format_missed_times, note_suffix, user_at_host};
 use crate::output::text::{format_duration, sanitize};
 use crate::records::journal::Missed;
-use crate::schedule::{Mismatch, ScheduleState, is_usual_duration};
+use crate::schedule::{Mismatch, MissKind, ScheduleState, is_usual_duration};
 use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 use crate::system::signals;
@@ -54,8 +55,18 @@ pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 
     let diagnosis = RULES.iter().find_map(|rule| rule(facts))?;
+    let diagnosis = diagnose_skipped_by_pause(diagnosis.kind, facts).unwrap_or(diagnosis);
     let diagnosis = service::with_advice_on_old_schedule(diagnosis, facts);
     Some(with_note(diagnosis, facts))
+}
+
+/// A planned pause has ended, and the job waits for its next due time. Somebody has chosen to skip
+/// the run, so nothing advises making it up.
+fn diagnose_skipped_by_pause(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagnosis> {
+    if facts.blocking_row().is_some() || !maintenance::has_skipped_the_open_runs(facts) {
+        return None;
+    }
+    maintenance::diagnosis(kind, facts)
 }
 
 /// Adds the note of the run that a diagnosis is about. A job without a schedule often belongs to
@@ -514,6 +525,11 @@ fn diagnose_missed(facts: Facts<'_>) -> Option<Diagnosis> {
         return None;
     }
     let diagnosis = describe_misses(missed, facts);
+    if schedule.kind_of_gap(missed.first, missed.last) == MissKind::Planned {
+        let headline = format!("{}, while it was blocked", diagnosis.headline);
+        let step = "nothing, because the pause was planned";
+        return Some(Diagnosis::new(diagnosis.kind, &headline, step));
+    }
     Some(with_advice_if_unexplained(diagnosis, missed, facts))
 }
 

@@ -7,6 +7,7 @@ use nix::sys::signal::Signal::SIGKILL;
 
 use crate::support::dblock::Output;
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock};
+use crate::support::host_names::{may_name_hosts, on_host_with_mail};
 use crate::support::outcome::once_answered;
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
@@ -35,6 +36,19 @@ on_fleets_with_one_clock!(
 const ALERT: &str = "alert --match \"$K*\"";
 const HOURLY: &str = "--every 1h --tries 9";
 
+/// Returns the lines on standard error, except the warning that a test gets on a shared server before
+/// it has a key, and after it has retired it.
+fn errors_of(alert: &Output) -> impl Iterator<Item = &str> {
+    let lines = alert.stderr_text().lines();
+    lines.filter(|line| !line.contains("no known key fits"))
+}
+
+#[track_caller]
+fn printed_quietly(alert: Output) -> String {
+    assert_eq!(errors_of(&alert).next(), None, "{alert:?}");
+    alert.code(0).text().to_owned()
+}
+
 impl Fleet<'_> {
     #[track_caller]
     fn alert(&self, options: &str) -> Output {
@@ -44,7 +58,7 @@ impl Fleet<'_> {
     /// Returns what a line without options prints.
     #[track_caller]
     fn notifications(&self) -> String {
-        self.alert("").code(0).quiet().text().to_owned()
+        printed_quietly(self.alert(""))
     }
 
     /// Returns the event and the severity of each change that a command gets.
@@ -53,7 +67,7 @@ impl Fleet<'_> {
         let notify = r#"jq -r '.changes[] | .event + " " + .severity' "$DBLOCK_JSON_FILE""#;
         let alert = self.shell(&format!("dblock {ALERT} --command \"$NOTIFY\""));
         let alerted = alert.env("NOTIFY", notify).run().code(0);
-        alerted.stderr_text().lines().map(str::to_owned).collect()
+        errors_of(&alerted).map(str::to_owned).collect()
     }
 
     #[track_caller]
@@ -75,7 +89,7 @@ impl Fleet<'_> {
 fn many_hosts_report_each_change_once(fleet: &Fleet) {
     let alert_on_all_hosts = || {
         let hosts = [(); 5].map(|()| fleet.shell(&format!("dblock {ALERT}")).start());
-        let printed = hosts.map(|host| host.wait().code(0).quiet().text().to_owned());
+        let printed = hosts.map(|host| printed_quietly(host.wait()));
         Vec::from_iter(printed.into_iter().filter(|text| !text.is_empty()))
     };
     assert_eq!(alert_on_all_hosts(), [""; 0]);
@@ -112,9 +126,14 @@ fn undelivered_message_is_sent_again(fleet: &Fleet) {
     fleet.fails(HOURLY);
     let refused = fleet.alert("--name ops --command 'exit 7'").code(69);
     refused.one_line(&["the --command failed", "FAILING"]);
-    fleet.alert("--name ops >/dev/full").code(70);
-    assert!(fleet.alert("--name ops").code(0).text().contains("FAILING"));
+    fleet
+        .alert("--name ops --command cat")
+        .code(0)
+        .says(&["FAILING"]);
     fleet.alert("--name ops --command 'exit 7'").code(0).quiet();
+
+    fleet.alert(">/dev/full").code(70);
+    assert!(fleet.notifications().contains("FAILING"));
 }
 
 fn host_that_dies_during_delivery_loses_no_message(fleet: &Fleet) {
@@ -126,7 +145,9 @@ fn host_that_dies_during_delivery_loses_no_message(fleet: &Fleet) {
     wait::until("the command", || {
         wait::check(alerted.exists(), first.facts())
     });
-    let second = fleet.shell(&format!("dblock {ALERT} --name ops")).start();
+    let second = fleet
+        .shell(&format!("dblock {ALERT} --name ops --command cat"))
+        .start();
     first.signal(SIGKILL);
     gate.open();
     first.wait();
@@ -134,7 +155,7 @@ fn host_that_dies_during_delivery_loses_no_message(fleet: &Fleet) {
         wait::check(second.facts().contains("FAILING"), second.facts())
     });
     second.wait().code(0);
-    fleet.alert("--name ops").code(0).stdout("");
+    fleet.alert("--name ops --command cat").code(0).quiet();
 }
 
 fn each_recipient_gets_its_own_notifications(fleet: &Fleet) {
@@ -189,7 +210,7 @@ fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
         fs::remove_dir(&limit).expect("a message");
     }
     assert_eq!(fs::read_to_string(alerted).expect("a file"), "20\n2\n");
-    fleet.alert("--name ops").code(0).stdout("");
+    fleet.alert("--name ops --command cat").code(0).quiet();
 }
 
 fn a_flapping_job_is_one_incident(fleet: &Fleet) {
@@ -265,7 +286,7 @@ fn maintenance_is_two_messages_that_page_nobody(fleet: &Fleet) {
     // The job stays overdue until its next run.
     fleet.dblock("unblock $K").code(0);
     alerted.push(fleet.at("01-06 23:00").changes());
-    fleet.dblock("status --check").code(2);
+    fleet.dblock("status --check").code(0);
     assert!(fleet.at("01-07 02:00").runs(NIGHTLY));
     alerted.push(fleet.changes());
     let end = vec!["recovered info", "missed info"];
@@ -497,11 +518,35 @@ fn an_alert_with_notifications_fails_if_it_cannot_get_the_lock() {
     fleet
         .dblock("acquire --key dblock-alert-088d40a5 --ttl 1d")
         .code(0);
-    let line = "faketime -f '+0 x20' dblock alert --name ops --connect-timeout 10m";
+    let line = "faketime -f '+0 x20' dblock alert --name ops --command cat --connect-timeout 10m";
     let alert = fleet.store.shell(line).env("DBLOCK_URL", &fleet.url).run();
     alert
         .code(69)
         .one_line(&["no host sent the pending alerts"]);
+}
+
+#[test]
+fn hosts_that_cannot_mail_share_a_copy_and_leave_the_message_to_one_that_can() {
+    if !may_name_hosts() {
+        return;
+    }
+    let fleet = Fleet::embedded();
+    fleet.fails(HOURLY);
+
+    for options in ["", "--name ops"] {
+        let hosts = [
+            ("web-1", false),
+            ("web-2", false),
+            ("web-3", true),
+            ("web-4", true),
+        ];
+        let has_printed = hosts.map(|(name, has_sendmail)| {
+            let host = on_host_with_mail(name, has_sendmail);
+            let alert = fleet.shell(&format!("{host} dblock alert {options}")).run();
+            alert.code(0).quiet().text().contains("FAILING")
+        });
+        assert_eq!(has_printed, [true, false, true, false], "{options}");
+    }
 }
 
 #[test]

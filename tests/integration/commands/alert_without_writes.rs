@@ -15,8 +15,8 @@ use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
-/// The key of the ledger of `--name ops`.
-const LEDGER: &str = "dblock-alert-088d40a5";
+/// The key of the ledger of `--name ops`, on a machine with `sendmail` and on one without.
+const LEDGERS: [&str; 2] = ["dblock-alert-088d40a5", "dblock-alert-53af0286"];
 const DOWN: &str = "cannot use the store";
 const UP: &str = "can use the store again";
 
@@ -180,16 +180,20 @@ fn an_outage_that_is_not_yet_reported_does_not_end_without_a_write_with_redis() 
 fn the_lock_of_another_host_does_not_show_that_writes_work_with_redis() {
     let server = Redis::start(&[]);
     let fleet = Fleet::at_url(server.url(0));
-    fleet
-        .dblock(&format!("acquire --key {LEDGER} --ttl 1d"))
-        .code(0);
+    for key in LEDGERS {
+        fleet
+            .dblock(&format!("acquire --key {key} --ttl 1d"))
+            .code(0);
+    }
     begin_outage(&fleet);
     set_full(&server, true);
     hurried_alert(&fleet).run().code(0).stdout("");
     set_full(&server, false);
-    fleet
-        .dblock(&format!("force-release {LEDGER} --now --yes"))
-        .code(0);
+    for key in LEDGERS {
+        fleet
+            .dblock(&format!("force-release {key} --now --yes"))
+            .code(0);
+    }
     assert_back(&fleet);
 }
 

@@ -9,6 +9,7 @@ use crate::support::wait;
 on_every_fleet!(
     a_pattern_blocks_the_known_keys_and_shortens_no_block,
     a_pattern_unblocks_all_but_what_was_stopped_by_name,
+    a_pattern_names_each_pause_that_it_replaces,
     cron_mails_a_block_with_an_end_once,
     wait_returns_when_the_job_has_ended_or_names_it,
     a_blocked_command_does_not_make_a_finished_job_run_again,
@@ -84,14 +85,40 @@ fn a_pattern_unblocks_all_but_what_was_stopped_by_name(fleet: &Fleet) {
     fleet.dblock("block --match \"$K-*\"").code(0);
     fleet.dblock("block $K-during").code(0);
     fleet.dblock("block $K-timed --for 1h").code(0);
+    fleet.dblock("unblock --match \"$K-*\"").code(0).says(&[
+        "1 key is no longer blocked",
+        "3 keys stay blocked",
+        "-timed",
+    ]);
+
+    for (name, status) in [("before", 75), ("during", 75), ("timed", 75), ("other", 0)] {
+        run(name, "").code(status);
+    }
+}
+
+fn a_pattern_names_each_pause_that_it_replaces(fleet: &Fleet) {
+    let run = |name, options| fleet.dblock(&format!("run {options} --key $K-{name} true"));
+    for name in ["paused", "other"] {
+        run(name, "--every 1d").code(0);
+    }
+    let block = |length| {
+        let line = format!("block --match \"$K-*\" --for {length} --quiet");
+        fleet.dblock(&line).code(0)
+    };
+    let pause = "block $K-paused --for 7d --reason 'no letters'";
+    fleet.dblock(pause).code(0);
+
+    block("1h").quiet();
+    block("30d").one_line(&["-paused\" was paused by", "no letters", "by name again"]);
+    block("31d").quiet();
+
+    fleet.dblock(pause).code(0);
     fleet
         .dblock("unblock --match \"$K-*\"")
         .code(0)
-        .says(&["2 keys are no longer blocked", "2 keys stay blocked"]);
-
-    for (name, status) in [("before", 75), ("during", 75), ("timed", 0), ("other", 0)] {
-        run(name, "").code(status);
-    }
+        .says(&["-paused\" stays blocked"]);
+    run("paused", "").code(75);
+    run("other", "").code(0);
 }
 
 #[test]

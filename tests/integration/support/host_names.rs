@@ -41,3 +41,15 @@ pub(crate) fn on_host(name: &str) -> String {
 
     format!("unshare --map-root-user --uts sh -c 'hostname {name} && exec \"$@\"' -")
 }
+
+/// Returns the words that run the command after them as root, on a host with or without `sendmail`.
+#[track_caller]
+pub(crate) fn on_host_with_mail(name: &str, has_sendmail: bool) -> String {
+    let install = if has_sendmail {
+        "cp /bin/true /usr/sbin/sendmail"
+    } else {
+        "true"
+    };
+    let script = format!("mount -t tmpfs none /usr/sbin && {install} && exec \"$@\"");
+    format!("{} unshare --mount sh -c '{script}' -", on_host(name))
+}

@@ -102,7 +102,7 @@ impl Host<'_> {
     }
 
     fn monitors_through_replicas(&self) {
-        for arguments in ["status", "status --check", "history", "alert --match none"] {
+        for arguments in ["status", "status --check", "history", "alert --except '*'"] {
             self.dblock(arguments).code(0).quiet();
         }
         self.assert_prints("metrics", 0, "dblock_up 1");
