@@ -9,7 +9,7 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use super::{Host, assert_systemd_accepts, cron_command, inline_code, recipe_in};
+use super::{Host, assert_systemd_accepts, cron_command, recipe_in};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::further_stores::assert_test_names;
 use crate::support::ports::free_port;
@@ -19,17 +19,17 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 const PAGE: &str = include_str!("../../../docs/alerts.md");
 
 /// A stand-in for a web service.
-struct Service(TcpListener);
+pub(super) struct Service(TcpListener);
 
 impl Service {
-    fn start() -> Self {
+    pub(super) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         listener.set_nonblocking(true).expect("a socket");
         Self(listener)
     }
 
     /// Returns a recipe with this service in place of the real one.
-    fn instead_of(&self, host: &str, recipe: &str) -> String {
+    pub(super) fn instead_of(&self, host: &str, recipe: &str) -> String {
         let own = format!("http://{}", self.0.local_addr().expect("an address"));
         let recipe = recipe.replace(&format!("https://{host}"), &own);
         assert!(!recipe.contains("https:"), "{recipe}");
@@ -38,7 +38,7 @@ impl Service {
 
     /// Runs a line that makes one request, and returns its first line and its body.
     #[track_caller]
-    fn serve(&self, line: Dblock, status: &str) -> (Output, String, Value) {
+    pub(super) fn serve(&self, line: Dblock, status: &str) -> (Output, String, Value) {
         let running = line.start();
         let accepted = || self.0.accept().map_err(|_| running.facts());
         let (stream, _) = wait::until("a request", accepted);
@@ -104,10 +104,7 @@ impl Host {
         let line = cron_command(line).replace("/usr/local/bin/", "");
         let name = line.rsplit(' ').next().expect("a script");
         let script = service.instead_of(host, script);
-        fs::write(self.programs.join(name), script).expect("a file");
-        let chmod = inline_code(PAGE, &format!("sudo chmod 755 /usr/local/bin/{name}"));
-        let chmod = chmod.replace("sudo ", "").replace("/usr/local/bin/", "");
-        self.call(&chmod).run().code(0);
+        self.program(name, &script);
         line
     }
 }
@@ -206,10 +203,7 @@ fn pagerduty_keeps_no_incident_for_what_has_no_end() {
         panic!("a line and a script are expected");
     };
     host.program("tell", script);
-    host.program(
-        "curl",
-        r#"while [ "$1" != --data-binary ]; do shift; done; printf '%s\n' "$2" >&2; echo 202"#,
-    );
+    host.program("curl", "{ cat; echo; } >&2; echo 202");
     let change = |event, severity| json!({"event": event, "severity": severity, "key": "k", "summary": event});
     let changes = [
         change("missed", "warning"),
@@ -287,7 +281,7 @@ fn the_timer_reports_the_beginning_and_the_end_of_an_outage_once() {
     let path = |name| host.store.file(name).display().to_string();
     let service = service
         .replace("/usr/bin/", "")
-        .replace("/usr/local/bin/", "")
+        .replace("/run/credentials/%n/tell-slack", "tell-slack")
         .replace("/run/credentials/%n/password", &path("password"))
         .replace("/var/lib/dblock-alert", &path("state"));
     let settings = |name| {
@@ -315,7 +309,7 @@ fn the_timer_reports_the_beginning_and_the_end_of_an_outage_once() {
 }
 
 #[test]
-fn prometheus_sends_only_keys_with_the_prefix_to_the_pager() {
+fn prometheus_keeps_the_keys_of_ci_off_the_pager() {
     let host = Host::new(&[]);
     host.call("dblock acquire --key preview-23 --ttl 1h")
         .run()
