@@ -35,6 +35,29 @@ pub(super) fn parts_of_lists(text: &str) -> Vec<ListPart> {
     parts
 }
 
+/// Ends each secret that begins in a quoted item where that item ends. A shell would read on, through
+/// the closing quote and the comma, and masking the result again would then hide the next item too.
+pub(super) fn confine_to_items(secrets: &mut [Range<usize>], text: &str, parts: &[ListPart]) {
+    let is_closed = |item: &Range<usize>| {
+        let after_quote = text[item.end..].strip_prefix(['\'', '"']);
+        after_quote.is_some_and(|rest| rest.starts_with(',') || rest.starts_with(CLOSERS))
+    };
+    let items: Vec<_> = parts
+        .iter()
+        .filter_map(|part| match part {
+            ListPart::Item(item) if is_closed(item) => Some(item),
+            _ => None,
+        })
+        .collect();
+
+    for secret in secrets {
+        let next = items.partition_point(|item| item.end <= secret.start);
+        if let Some(item) = items.get(next).filter(|item| item.contains(&secret.start)) {
+            secret.end = secret.end.min(item.end);
+        }
+    }
+}
+
 /// Most round brackets are prose, and most braces are objects. Go prints `[]string{"a", "b"}`.
 fn opens_list(text: &str, at: usize) -> bool {
     let (before, rest) = text.split_at(at);

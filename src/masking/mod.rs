@@ -41,7 +41,7 @@ mod variables;
 use std::mem;
 
 use self::arguments::ArgumentContext;
-use self::lists::{ListPart, parts_of_lists};
+use self::lists::{ListPart, confine_to_items, parts_of_lists};
 use self::names::is_name_char;
 use self::position::Position;
 use self::rules::Rules;
@@ -110,7 +110,7 @@ fn mask_words(words: &[String], values: &SecretValues, search: Search) -> Vec<St
         secrets.extend(secrets_in_argument(word, word, &arguments, search));
         // A command's stored text goes into checksums, so its lists are masked only for display.
         if search.is_stored {
-            secrets.extend(secrets_in_lists(word));
+            secrets.extend(secrets_in_lists(word, &parts_of_lists(word)));
         }
         masked.push(mask_spans(word, secrets));
         arguments.remember_word(word, word);
@@ -120,14 +120,18 @@ fn mask_words(words: &[String], values: &SecretValues, search: Search) -> Vec<St
 
 /// Returns a job's output with `***` in place of each secret, and of each of the `values`.
 pub(crate) fn mask_output(text: &str, values: &SecretValues) -> String {
-    let mut secrets = values.find_in_text(text);
-    secrets.extend(secrets_in_lists(text));
+    let mut secrets = Vec::new();
     let mut offset = 0;
     // Each line is searched alone, so that an apostrophe does not quote the lines after it.
     for line in text.split('\n') {
         secrets.extend(shifted(secrets_in_output_line(line), offset));
         offset += line.len() + 1;
     }
+
+    let lists = parts_of_lists(text);
+    confine_to_items(&mut secrets, text, &lists);
+    secrets.extend(secrets_in_lists(text, &lists));
+    secrets.extend(values.find_in_text(text));
     mask_spans(text, secrets)
 }
 
@@ -138,13 +142,13 @@ pub(crate) fn shown_output(stored: &str) -> String {
 }
 
 /// Returns the secrets in the printed lists of a text, each of which is read as a command.
-fn secrets_in_lists(text: &str) -> Secrets {
+fn secrets_in_lists(text: &str, lists: &[ListPart]) -> Secrets {
     let search = Search::new(Rules::Current);
     let new_command = || ArgumentContext::new(Position::default(), search.rules);
 
     let mut arguments = new_command();
     let mut secrets = Vec::new();
-    for part in parts_of_lists(text) {
+    for part in lists {
         match part {
             ListPart::Start => arguments = new_command(),
             ListPart::InnerStart => arguments.remember_separator("("),
