@@ -12,6 +12,7 @@ mod pipelines;
 mod pitfalls;
 mod prometheus_rules;
 mod readme;
+mod real_cron;
 mod screen;
 mod services;
 mod tasks;
@@ -589,7 +590,7 @@ fn a_lock_lasts_across_several_ci_jobs() {
 }
 
 #[test]
-fn only_keys_with_the_prefix_page_and_the_others_are_mailed() {
+fn the_keys_of_ci_are_mailed_but_page_nobody() {
     let entries = recipe("Keep CI off the pager")[0].replace("/usr/local/bin/", "");
     let commands = Vec::from_iter(entries.lines().skip(1).map(cron_command));
     let [pager, mail, gc] = &commands[..] else {
@@ -644,17 +645,6 @@ fn a_kubernetes_cron_job() {
     let call = host.call("exec \"$@\"").arg("sh").args(command);
     call.run().code(0);
     assert_eq!(host.calls(), "report.sh \n");
-}
-
-#[test]
-fn no_jobs_during_maintenance() {
-    let host = Host::new(&[]);
-    let job = "dblock run --key report -- true";
-    host.program("change-disks.sh", &format!("{job} 2>&1; echo $?"));
-    let output = host.call(recipe("No jobs during")[0]).run().code(0);
-    assert!(output.text().contains("new disks"), "{output:?}");
-    assert!(output.text().ends_with("\n75\n"), "{output:?}");
-    host.call(job).run().code(0);
 }
 
 #[test]
