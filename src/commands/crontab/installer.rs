@@ -8,10 +8,11 @@ use super::declare;
 use super::dialogue::Dialogue;
 use super::input::Input;
 use super::inspection::{Inspection, Stores};
-use super::machine::{self, Machine};
+use super::machine::Machine;
 use super::options::{convert_options, program_path};
 use super::plain_jobs;
 use crate::cli::CrontabArgs;
+use crate::commands::local::programs::can_send_mail;
 use crate::config::ConfigError;
 use crate::crontab::{
     self, Addition, AlertOffer, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob,
@@ -473,7 +474,7 @@ impl Installer<'_> {
                 if let Some(recipient) = sole_recipient {
                     self.dialogue.explain_sole_recipient(&recipient);
                 }
-                let ask = || self.dialogue.wants_alerts(machine::can_send_mail());
+                let ask = || self.dialogue.wants_alerts(can_send_mail());
                 if replies.adopt_or_ask(|conversion| &mut conversion.alert, ask)? {
                     additions.push(addition);
                 }

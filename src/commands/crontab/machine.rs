@@ -12,6 +12,7 @@ use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
 use super::busybox::{self, has_busybox};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
+use crate::commands::local::programs::{find_in_path, is_program};
 use crate::commands::shared::settings_check;
 use crate::config::{self, ConfigError, FileCache, Sources};
 use crate::crontab::{
@@ -162,22 +163,6 @@ impl Machine {
 pub(super) fn belongs_to_caller(path: &Path) -> bool {
     path.metadata()
         .is_ok_and(|metadata| metadata.uid() == geteuid().as_raw())
-}
-
-/// Returns whether the machine has `sendmail`, which cron needs to send mail.
-pub(super) fn can_send_mail() -> bool {
-    find_in_path("sendmail", "/usr/sbin:/usr/lib:/usr/bin").is_some()
-}
-
-fn is_program(file: &Path) -> bool {
-    fs::metadata(file).is_ok_and(|metadata| metadata.is_file() && metadata.mode() & 0o111 != 0)
-}
-
-fn find_in_path(program: &str, path: &str) -> Option<PathBuf> {
-    path.split(':')
-        .filter(|directory| directory.starts_with('/'))
-        .map(|directory| Path::new(directory).join(program))
-        .find(|file| is_program(file))
 }
 
 impl NameLookup for Machine {
