@@ -5,6 +5,7 @@ use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use super::hosts::{Host, Pairing, Store};
 use super::stored::hand_over;
+use crate::support::dblock::Output;
 use crate::support::fleet::due_half_a_day_ago;
 use crate::support::host_names::{may_name_hosts, on_host};
 use crate::support::wait;
@@ -96,19 +97,25 @@ pub(super) fn an_old_host_keeps_the_record_of_a_move(pairing: Pairing) {
     });
 }
 
+/// Without a command, a machine that has no `sendmail` would be another recipient from 0.4.0 on.
+#[track_caller]
+fn alert_on(host: &Host) -> Output {
+    host.shell(r#""$0" alert --command cat 2>&1"#).run().code(0)
+}
+
 pub(super) fn an_alert_is_sent_once(pairing: Pairing) {
     pairing.both_ways(|first, second| {
         let assert_notifies = |host: &Host, words: &str| {
-            let message = host.ok("alert");
+            let message = alert_on(host);
             assert!(message.text().contains(words), "{message:?}");
         };
         first.call("run -k k --every 1h false").run().code(1);
         assert_notifies(first, "FAILING");
-        second.ok("alert").stdout("").quiet();
+        alert_on(second).stdout("").quiet();
 
         second.assert_runs("-k k --every 1h --tries 2");
         assert_notifies(second, "RECOVERED from FAILING");
-        first.ok("alert").stdout("").quiet();
+        alert_on(first).stdout("").quiet();
     });
 }
 
@@ -119,11 +126,11 @@ pub(super) fn a_retired_job_stays_recovered(pairing: Pairing) {
             let line = "run -k k --every 1h --tries 2 false";
             host.call(line).run().code(1);
         }
-        assert!(old.ok("alert").text().contains("FAILING"));
+        assert!(alert_on(old).text().contains("FAILING"));
         new.ok("retire k");
-        assert!(new.ok("alert").text().contains("RECOVERED"));
+        assert!(alert_on(new).text().contains("RECOVERED"));
         for host in [old, new, old] {
-            host.ok("alert").stdout("").quiet();
+            alert_on(host).stdout("").quiet();
         }
     });
 }
@@ -133,11 +140,11 @@ pub(super) fn a_resolved_job_stays_recovered(pairing: Pairing) {
     pairing.old_then_new(|old, new| {
         let line = format!("run -k k {} --", due_half_a_day_ago());
         old.shell(&format!("dblock {line} false")).run().code(1);
-        assert!(old.ok("alert").text().contains("FAILING"));
+        assert!(alert_on(old).text().contains("FAILING"));
         new.ok("resolve k --reason known");
-        assert!(old.ok("alert").text().contains("RECOVERED"));
+        assert!(alert_on(old).text().contains("RECOVERED"));
         for host in [new, old, new] {
-            host.ok("alert").stdout("").quiet();
+            alert_on(host).stdout("").quiet();
             host.ok("status --check k");
         }
         old.shell(&format!("dblock {line} false")).run().code(0);
@@ -154,12 +161,12 @@ pub(super) fn a_leftover_test_lease_causes_no_exchange_of_alerts(pairing: Pairin
         holder.signal(SIGKILL);
         holder.wait();
         wait::until("the earlier version to report the lease", || {
-            let message = old.ok("alert");
+            let message = alert_on(old);
             wait::check(message.text().contains(&key), message.text().to_owned())
         });
 
         for host in [new, old, new, old] {
-            host.ok("alert").stdout("").quiet();
+            alert_on(host).stdout("").quiet();
         }
     });
 }
@@ -181,11 +188,11 @@ pub(super) fn an_older_host_takes_over_after_a_shutdown(pairing: Pairing) {
             .code(0)
             .stdout("ran\n");
         // Versions before 0.2.3 do not know this warning, and leave it to the new host.
-        let printed = [old, new].map(|host| host.ok("alert").text().to_owned());
+        let printed = [old, new].map(|host| alert_on(host).text().to_owned());
         assert!(printed.concat().contains("RESTARTED"), "{printed:?}");
         assert!(printed.iter().any(String::is_empty), "{printed:?}");
         for host in [old, new] {
-            host.ok("alert").stdout("").quiet();
+            alert_on(host).stdout("").quiet();
         }
     });
 }
@@ -204,7 +211,7 @@ pub(super) fn cancelled_runs_cause_no_contradictions(pairing: Pairing) {
             run
         };
         let printed =
-            || [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
+            || [first, second, first, second].map(|host| alert_on(host).text().to_owned());
         for round in 0..4 {
             let run = start();
             assert!(!printed().concat().contains("RECOVERED"));
@@ -232,7 +239,7 @@ pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
             let run = run.env("STATUS", status.to_string());
             run.job("exit $STATUS").run().code(*status);
             let printed =
-                [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
+                [first, second, first, second].map(|host| alert_on(host).text().to_owned());
             let messages = Vec::from_iter(printed.iter().filter(|text| !text.is_empty()));
             let expected = usize::from(number < notified_changes);
             assert_eq!(messages.len(), expected, "{printed:?}");

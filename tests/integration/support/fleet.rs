@@ -213,10 +213,15 @@ impl<'server> Fleet<'server> {
         let output = self
             .dblock(r#"alert --match $K --command 'cat "$DBLOCK_JSON_FILE"'"#)
             .code(0);
-        if output.stderr_text().is_empty() {
+        // On a shared server, a key that is new or retired gets a warning.
+        let json = output
+            .stderr_text()
+            .split("dblock: warning: no known key")
+            .next();
+        let Some(json) = json.filter(|json| !json.is_empty()) else {
             return Vec::new();
-        }
-        let message: serde_json::Value = serde_json::from_str(output.stderr_text()).expect("JSON");
+        };
+        let message: serde_json::Value = serde_json::from_str(json).expect("JSON");
         let describe = |change: &serde_json::Value| {
             let fields =
                 ["event", "severity", "summary"].map(|name| change[name].as_str().expect(name));
