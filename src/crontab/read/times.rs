@@ -202,6 +202,12 @@ fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
 }
 
 fn fits_interval(starts: &Calendar, interval: Duration, grace: Duration) -> bool {
+    // Time fields have no seconds, so they don't show how often such a job starts. One that runs every
+    // 30 s has a second entry, which begins with `sleep 30`.
+    if interval < Duration::from_secs(60) {
+        return true;
+    }
+
     let (shortest_gap, longest_gap) = starts.min_and_max_period();
     let has_long_grace = grace >= interval / 2;
     let starts_too_often = shortest_gap <= interval / 2
