@@ -28,7 +28,7 @@ pub enum Status {
     Unknown,
     /// Bad usage, found before any connection.
     Usage,
-    /// A crontab has a line that may belong on every host, and no comment decides.
+    /// A crontab has a line that cannot be converted without a comment.
     Undecided,
     /// The database cannot be reached or used now.
     Unavailable,
@@ -83,8 +83,8 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Undecided,
         65,
-        "'dblock crontab' as a filter: a job may have to run on every host, and no '# dblock:' \
-         comment says whether it does",
+        "'dblock crontab': a job needs a '# dblock:' comment that says where it runs, or names its \
+         key",
     ),
     row(
         Status::Unavailable,

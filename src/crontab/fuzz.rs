@@ -50,6 +50,7 @@ fn assert_second_install_changes_nothing(table: &Table<'_>) {
         let draft = Answers::from_proposals(&proposals).apply(table, &options, &FakeHost);
         let has_questions = proposals
             .iter()
+            .filter(|proposal| proposal.request_for_comment().is_none())
             .any(|proposal| proposal.is_open && proposal.is_new);
         Some((has_questions, draft.ok()?.text))
     };

@@ -79,6 +79,7 @@ impl Dialogue {
             Placement::OneHost => "one host",
             Placement::EveryHost => "every host",
             Placement::Unchanged => "leave it as it is",
+            Placement::Undecided => "undecided",
         };
         let mut clauses = proposal.reasons.clone();
         clauses.insert(0, verdict.to_owned());
@@ -99,6 +100,14 @@ impl Dialogue {
         let every = ("every", Placement::EveryHost);
         let leave = ("leave", Placement::Unchanged);
         let (question, choices) = match proposal.placement {
+            Placement::Undecided if !self.asks => return Ok(Placement::Undecided),
+            Placement::Undecided => {
+                return Self::choose_without_default(
+                    "  Run it on one host, or on every host?",
+                    [one, every],
+                    &[("skip", Placement::EveryHost)],
+                );
+            }
             Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
             Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
             Placement::Unchanged if proposal.line_instead.is_some() => (
@@ -113,8 +122,8 @@ impl Dialogue {
 
         // The introduction uses both words, whichever question follows.
         let unlocked = match proposal.placement {
-            Placement::OneHost | Placement::EveryHost => Placement::EveryHost,
             Placement::Unchanged => Placement::Unchanged,
+            _ => Placement::EveryHost,
         };
         let synonyms = [("every", unlocked), ("skip", unlocked)];
         self.choose_with_synonyms(&format!("  {question}"), choices, &synonyms)
@@ -166,29 +175,21 @@ impl Dialogue {
     /// Says what dblock cannot know about a job, before the user decides.
     pub(super) fn print_introduction(self) {
         self.blank_line();
-        self.say("a converted job may run on a different host each time");
+        self.say("a converted job runs on only one host, normally the first one by name");
         self.say("a job that backs up or cleans this host's own files has to run on every host");
         if self.asks {
             self.say("for such a job, answer 'every'; dblock then marks it with '# dblock: skip'");
         } else {
-            self.say("put '# dblock: skip' above such a job");
+            self.say("put '# dblock: skip' above such a job, and run this command again");
         }
-        self.say(
-            "jobs that pass files to each other must run on the same host; to choose that host, \
-             add the line DBLOCK_PREFER=HOST",
-        );
     }
 
     /// Returns whether all jobs shall prefer a host.
     pub(super) fn wants_preferred_host(self, host: &str) -> Result<bool, Error> {
         self.blank_line();
         self.say(
-            "dblock can keep all jobs on one host for as long as that host is up. To do so, it \
-             adds a DBLOCK_PREFER line, which you also need on the other hosts",
-        );
-        self.say(
-            "but if a job fails only on that host, say after a bad deployment, it keeps failing \
-             until you step in",
+            "a new job's first runs may go to any host. To keep all jobs on one host from the \
+             start, dblock can add a DBLOCK_PREFER line, which you also need on the other hosts",
         );
         self.choose(&format!("Prefer {host}?"), [("yes", true), ("no", false)])
     }
@@ -272,7 +273,7 @@ impl Dialogue {
         self.say(
             "if a job is interrupted, for example because its host dies, dblock restarts it, but \
              only once per due time. To prevent the restart, at the cost of failover, put \
-             '# dblock: --at-most-once' above the job",
+             '# dblock: --at-most-once' above the job, and run --install again",
         );
     }
 
@@ -335,11 +336,12 @@ impl Dialogue {
     pub(super) fn choose_without_default<T: Copy>(
         question: &str,
         choices: [Choice<T>; 2],
+        synonyms: &[Choice<T>],
     ) -> Result<T, Error> {
         let [(first, _), (second, _)] = choices;
         let prompt = format!("{question} [{first}/{second}] ");
         let help = format!("  There is no default. Type {first} or {second}: ");
-        Self::read_choice(&prompt, &help, &choices, None)
+        Self::read_choice(&prompt, &help, &[&choices, synonyms].concat(), None)
     }
 
     fn read_choice<T: Copy>(

@@ -1,5 +1,6 @@
 //! `dblock crontab` as a filter: it prints the changed crontab, or on any error the unchanged one.
 
+use std::collections::HashSet;
 use std::ffi::OsString;
 use std::fs;
 use std::io;
@@ -18,7 +19,7 @@ use super::store_trial::NOT_ONLY_CRON;
 use crate::cli::{self, CrontabArgs, CrontabFormat};
 use crate::commands::session::Session;
 use crate::config;
-use crate::crontab::{self, KeyDoubt, LineNote, Mode, StoredJobs, Table};
+use crate::crontab::{self, ExpectedJob, KeyDoubt, LineNote, Mode, StoredJobs, Table};
 use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
 use crate::system::shell::quote;
@@ -118,6 +119,7 @@ fn convert_or_undo(
         input.check_generated_keys(&table, new_table)?;
     }
 
+    let lines_with_secret: HashSet<_> = rewrite.secret_keys.iter().map(|note| note.line).collect();
     let mut messages: Vec<_> = rewrite
         .notes
         .iter()
@@ -137,6 +139,10 @@ fn convert_or_undo(
             messages.push(format!("warning: {}", input.describe(&note)));
         }
         for advice in crontab::collect_advice(new_table, &machine) {
+            // The entry that it suggests would have the key.
+            if advice.entry.is_some() && lines_with_secret.contains(&advice.note.line) {
+                continue;
+            }
             let note = advice.to_line_note();
             messages.push(format!("warning: {}", input.describe(&note)));
         }
@@ -144,7 +150,15 @@ fn convert_or_undo(
 
     if args.declare {
         let new_table = new_table.as_ref().map_err(|note| input.error_for(note))?;
-        messages.extend(declare_jobs(session, args, input, new_table, &machine)?);
+        let mut jobs = crontab::expected_jobs(new_table).map_err(to_error)?;
+        jobs.retain(|job| {
+            !job.lines
+                .iter()
+                .any(|line| lines_with_secret.contains(line))
+        });
+        messages.extend(declare_jobs(
+            session, args, input, new_table, &jobs, &machine,
+        )?);
     }
 
     for message in &messages {
@@ -173,31 +187,32 @@ fn convert_or_undo(
         );
     }
 
-    let exit = report_undecided_lines(console, args, input, &rewrite.undecided);
+    let mut requests: Vec<_> = rewrite.secret_keys.iter().collect();
+    if args.declare {
+        // Deployments run `--declare` on the installed crontab, and throw its output away.
+        for note in &rewrite.undecided {
+            console.notice(&format_args!("warning: {}", input.describe(note)));
+        }
+    } else {
+        requests.extend(&rewrite.undecided);
+    }
+    let exit = ask_for_comments(console, input, requests);
     Ok((new_crontab, exit))
 }
 
-/// Names the lines that may belong on every host, and returns the filter's exit status.
-fn report_undecided_lines(
-    console: Console,
-    args: &CrontabArgs,
-    input: &Input<'_>,
-    undecided: &[LineNote],
-) -> Exit {
-    // Deployments run `--declare` on the installed crontab, and throw its output away.
-    if args.declare || undecided.is_empty() {
-        for note in undecided {
-            console.notice(&format_args!("warning: {}", input.describe(note)));
-        }
+/// Names the lines that need a comment, and returns the filter's exit status.
+fn ask_for_comments(console: Console, input: &Input<'_>, mut requests: Vec<&LineNote>) -> Exit {
+    if requests.is_empty() {
         return Exit::SUCCESS;
     }
 
-    for note in undecided {
+    requests.sort_by_key(|note| note.line);
+    for note in requests {
         console.warn(&input.describe(note));
     }
     console.warn(
-        &"do not install this crontab yet: dblock cannot tell where these jobs should run; add \
-            the comments to the original, and convert it again",
+        &"do not install this crontab yet; add the comments to the original, and convert it \
+            again",
     );
     Status::Undecided.into()
 }
@@ -252,15 +267,15 @@ fn declare_jobs(
     args: &CrontabArgs,
     input: &Input<'_>,
     table: &Table<'_>,
+    jobs: &[ExpectedJob<'_>],
     machine: &Machine,
 ) -> Result<Vec<String>, Error> {
-    let jobs = crontab::expected_jobs(table).map_err(|note| input.error_for(&note))?;
     let crontab_name = input.name(machine);
     let declarer = declare::crontab_identity(args.prefix.as_deref(), &crontab_name);
     let jobs_in_store = declare::stored_jobs(session, &declarer)?;
-    declare::declare(session, &jobs, &declarer)?;
+    declare::declare(session, jobs, &declarer)?;
 
-    let stored = StoredJobs::new(&jobs_in_store, &jobs, declarer.crontab);
+    let stored = StoredJobs::new(&jobs_in_store, jobs, declarer.crontab);
     let mut messages = vec![format!("jobs declared: {}", jobs.len())];
     if jobs.is_empty() && input.file.is_none() {
         messages.push(format!(
@@ -273,7 +288,7 @@ fn declare_jobs(
     }
 
     let mut reported_doubts = Vec::new();
-    for job in &jobs {
+    for job in jobs {
         let Some(key_doubt) = stored.key_doubt(job) else {
             continue;
         };

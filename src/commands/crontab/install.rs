@@ -21,7 +21,7 @@ use crate::cli::CrontabArgs;
 use crate::commands::local::destination::stdout_screen;
 use crate::config::ConfigError;
 use crate::crontab::Launch;
-use crate::exit::Exit;
+use crate::exit::{Exit, Status};
 use crate::output::screen::{max_width, wrapped};
 use crate::output::{self, Console};
 use crate::problem::problem;
@@ -61,9 +61,25 @@ pub(super) fn install(
 
     let outcome = outcome.unwrap_or_else(|| UNCHANGED.to_owned());
     let printed = print_outcome(console, target, &outcome, result.is_ok());
-    result.context(outcome)?;
+    let postponed = result.context(outcome)?;
     printed?;
-    Ok(Exit::SUCCESS)
+    Ok(report_postponed_jobs(console, &postponed))
+}
+
+/// Names the jobs that still need a comment, and returns the exit status.
+fn report_postponed_jobs(console: Console, postponed: &[String]) -> Exit {
+    if postponed.is_empty() {
+        return Exit::SUCCESS;
+    }
+
+    for request in postponed {
+        console.warn(request);
+    }
+    console.warn(
+        &"these jobs were not converted, so every host still runs them; add the comments, and run \
+            this command again",
+    );
+    Status::Undecided.into()
 }
 
 /// Prints the outcome. Users may pipe it into crontab(1) out of habit, and empty output would install
@@ -120,13 +136,14 @@ fn is_pipe(stream: &impl AsFd) -> bool {
         .is_ok_and(|metadata| metadata.file_type().is_fifo())
 }
 
-/// Sets `outcome` as soon as the crontab has been replaced.
+/// Sets `outcome` as soon as the crontab has been replaced. Returns the messages about the jobs that
+/// still need a comment.
 fn install_crontab(
     console: Console,
     args: &CrontabArgs,
     file: Option<&Path>,
     outcome: &mut Option<String>,
-) -> Result<(), Error> {
+) -> Result<Vec<String>, Error> {
     let target = file.map_or(Target::Own, Target::File);
     let old = target.read()?;
     target.check_rights()?;
@@ -189,7 +206,7 @@ fn install_crontab(
     for remark in &plan.remarks {
         installer.dialogue.say(remark);
     }
-    Ok(())
+    Ok(plan.postponed)
 }
 
 /// Replaces a crontab after saving it. Sets `outcome` if the crontab has changed.

@@ -16,7 +16,7 @@ use crate::commands::local::programs::can_send_mail;
 use crate::config::ConfigError;
 use crate::crontab::{
     self, Addition, AlertOffer, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob,
-    KeyDoubt, Mode,
+    KeyDoubt, LineNote, Mode,
 };
 use crate::crontab::{Placement, Proposal, Table};
 use crate::output::text::list_first_names;
@@ -42,6 +42,8 @@ pub(super) struct InstallPlan {
     pub text: String,
     /// The messages to print once the crontab is installed.
     pub remarks: Vec<String>,
+    /// The jobs that stay unconverted, each with the comment that it needs.
+    pub postponed: Vec<String>,
     /// The answers to store for the other hosts.
     pub answers: Option<Conversion>,
     pub is_confirmed: bool,
@@ -238,6 +240,7 @@ impl Installer<'_> {
 
         let new_lines: Vec<usize> = proposals
             .iter()
+            .filter(|proposal| proposal.request_for_comment().is_none())
             .filter(|proposal| proposal.is_new && proposal.placement == Placement::OneHost)
             .map(|proposal| proposal.line)
             .collect();
@@ -278,8 +281,27 @@ impl Installer<'_> {
             answers: self.conversion_to_store(replies, &text, inspection)?,
             text,
             remarks,
+            postponed: self.describe_postponed_jobs(&proposals, &draft, &additions),
             is_confirmed: false,
         })
+    }
+
+    /// The user will edit the new crontab, so the messages have its line numbers.
+    fn describe_postponed_jobs(
+        &self,
+        proposals: &[Proposal],
+        draft: &Draft,
+        additions: &[Addition],
+    ) -> Vec<String> {
+        let requests = proposals.iter().filter_map(Proposal::request_for_comment);
+        requests
+            .zip(&draft.postponed_lines)
+            .map(|(request, line)| {
+                let line = Addition::shifted_line(*line, additions);
+                self.input
+                    .describe(&LineNote::new(line, request.to_owned()))
+            })
+            .collect()
     }
 
     fn show_changes(&self, draft: &Draft, converted: &Table<'_>, additions: &[Addition]) {
@@ -336,6 +358,7 @@ impl Installer<'_> {
                 match proposal.placement {
                     Placement::OneHost => given.one_host.push(job),
                     Placement::EveryHost | Placement::Unchanged => given.every_host.push(job),
+                    Placement::Undecided => {}
                 }
             }
         }
@@ -584,6 +607,7 @@ impl Installer<'_> {
             KeyDoubt::Twin(_) => Dialogue::choose_without_default(
                 same_first,
                 [("same", &other_key), ("another", &own_key)],
+                &[],
             ),
             KeyDoubt::Taken if proposes_other_key => self.dialogue.choose(
                 "  Is it another job, or the same one?",

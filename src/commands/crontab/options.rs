@@ -40,5 +40,6 @@ pub(super) fn convert_options<'a>(
         mode,
         is_scheduler_known: args.install || args.format.is_some(),
         keep_output_lines: &[],
+        postponed_lines: &[],
     })
 }

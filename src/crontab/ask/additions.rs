@@ -14,6 +14,13 @@ pub(crate) struct Addition {
     after: usize,
 }
 
+impl Addition {
+    /// Returns the number that a line has once these additions have been made.
+    pub(crate) fn shifted_line(line: usize, additions: &[Self]) -> usize {
+        line + additions.iter().filter(|it| it.after < line).count()
+    }
+}
+
 /// What can be done for a crontab that lacks `dblock alert`.
 pub(crate) enum AlertOffer {
     Line {

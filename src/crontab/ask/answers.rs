@@ -1,6 +1,6 @@
 //! Writes the user's answers into a crontab, as comments.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use super::proposals::{OneHostSetup, Proposal};
 use crate::crontab::host::CronHost;
@@ -16,7 +16,11 @@ use crate::system::shell::quote;
 
 /// The answers about some jobs, by line.
 #[derive(Default)]
-pub(crate) struct Answers(BTreeMap<usize, JobAnswer>);
+pub(crate) struct Answers {
+    given: BTreeMap<usize, JobAnswer>,
+    /// The jobs that stay as they are, until the user has written a comment.
+    postponed: HashSet<usize>,
+}
 
 enum JobAnswer {
     Skip,
@@ -30,6 +34,8 @@ pub(crate) struct Draft {
     new_lines: Vec<usize>,
     /// The lines of the original crontab with a skip that now gets the name of its managed entry.
     pub annotated_skips: Vec<usize>,
+    /// Its lines with the jobs that wait for a comment, in order.
+    pub postponed_lines: Vec<usize>,
 }
 
 impl Draft {
@@ -42,21 +48,23 @@ impl Draft {
 impl Answers {
     /// Returns the answers that take these proposals.
     pub(crate) fn from_proposals(proposals: &[Proposal]) -> Self {
-        let mut answers = BTreeMap::new();
+        let mut answers = Self::default();
         for proposal in proposals {
-            if let Some(answer) = JobAnswer::from_proposal(proposal) {
-                answers.insert(proposal.line, answer);
+            if proposal.request_for_comment().is_some() {
+                answers.postponed.insert(proposal.line);
+            } else if let Some(answer) = JobAnswer::from_proposal(proposal) {
+                answers.given.insert(proposal.line, answer);
             }
         }
-        Self(answers)
+        answers
     }
 
     /// Sets the key of the job on `line`. The job's comment must not already name a key.
     pub(crate) fn set_key(&mut self, line: usize, key: &str) {
-        if let Some(JobAnswer::Lock(lock)) = self.0.get_mut(&line) {
+        if let Some(JobAnswer::Lock(lock)) = self.given.get_mut(&line) {
             key.clone_into(&mut lock.key);
         } else {
-            self.0
+            self.given
                 .insert(line, JobAnswer::Lock(OneHostSetup::with_key(key)));
         }
     }
@@ -69,15 +77,31 @@ impl Answers {
         options: &ConvertOptions<'_>,
         host: &dyn CronHost,
     ) -> Result<Draft, LineNote> {
-        let mut draft = self.draft_with_comments(table);
-        let edit = Table::read(&draft.text, Some(table.format), host)
-            .and_then(|commented| convert(&commented, options, host))
-            .map_err(|note| LineNote {
-                line: draft.original_line(note.line),
-                ..note
-            })?;
-        draft.text = edit.text;
-        Ok(draft)
+        let draft = self.draft_with_comments(table);
+        let with_original_line = |note: LineNote| LineNote {
+            line: draft.original_line(note.line),
+            ..note
+        };
+        let commented =
+            Table::read(&draft.text, Some(table.format), host).map_err(with_original_line)?;
+
+        let postponed_lines: Vec<_> = commented
+            .jobs
+            .iter()
+            .map(|job| job.line)
+            .filter(|line| self.postponed.contains(&draft.original_line(*line)))
+            .collect();
+        let options = ConvertOptions {
+            postponed_lines: &postponed_lines,
+            ..*options
+        };
+        let edit = convert(&commented, &options, host).map_err(with_original_line)?;
+
+        Ok(Draft {
+            text: edit.text,
+            postponed_lines,
+            ..draft
+        })
     }
 
     fn draft_with_comments(&self, table: &Table<'_>) -> Draft {
@@ -85,7 +109,7 @@ impl Answers {
         let mut new_lines = Vec::new();
         let mut annotated_skips = Vec::new();
         for job in &table.jobs {
-            let answer = self.0.get(&job.line);
+            let answer = self.given.get(&job.line);
 
             // This comment is written first, so that a new skip comes to stand above it.
             let marker_below_skip = match (job.skip_owner, answer) {
@@ -125,6 +149,7 @@ impl Answers {
             text: lines.concat(),
             new_lines,
             annotated_skips,
+            postponed_lines: Vec::new(),
         }
     }
 }
@@ -133,6 +158,7 @@ impl JobAnswer {
     /// Returns `None` if there is nothing to record.
     fn from_proposal(proposal: &Proposal) -> Option<Self> {
         match proposal.placement {
+            Placement::Undecided => None,
             // `--check` has to keep reporting the doubt until a person has reviewed the job.
             Placement::OneHost if !proposal.is_new && !proposal.is_answered => None,
             Placement::OneHost => proposal.for_one_host.clone().map(Self::Lock),

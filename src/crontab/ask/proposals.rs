@@ -17,7 +17,7 @@ use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::{Table, written_variables};
-use crate::crontab::write::keys::{JobKey, Keys};
+use crate::crontab::write::keys::Keys;
 use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
 use crate::masking::without_passwords;
@@ -49,6 +49,10 @@ pub(crate) struct Proposal {
     pub(super) for_one_host: Option<OneHostSetup>,
     /// Whether an answer other than "one host" is recorded as `# dblock: skip`.
     pub can_be_marked: bool,
+    /// What to tell the user if the job stays undecided.
+    request_for_decision: Option<String>,
+    /// What to tell the user instead of locking the job, if its key would contain a secret.
+    request_for_key: Option<String>,
 }
 
 /// How a doubtful job runs on one host.
@@ -162,6 +166,8 @@ fn proposal_without_question(job: &JobLine<'_>, placement: Placement, reason: &s
         has_named_key: named_key(job).is_some(),
         for_one_host: None,
         can_be_marked: false,
+        request_for_decision: None,
+        request_for_key: None,
     }
 }
 
@@ -241,10 +247,12 @@ fn proposal_for_converted_job(
 
 fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineNote> {
     let job = wrapper.job;
-    let JobKey { key, had_password } = wrapper.key(keys)?;
+    let job_key = wrapper.key(keys)?;
+    let request_for_key = job_key.has_secret.then(|| remedies::request_for_key(job));
     if job.directive.is_some() {
         return Ok(Proposal {
             is_new: true,
+            request_for_key,
             ..proposal_without_question(
                 job,
                 Placement::OneHost,
@@ -262,6 +270,7 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
         // The next deployment would remove a `# dblock: skip` comment inside a managed block.
         can_be_marked: job.marker.is_none_or(Marker::covers_only_next_job),
         line_instead: remedies::replacement_line(&doubts, wrapper),
+        request_for_key,
         ..proposal_without_question(job, Placement::OneHost, NO_DOUBT)
     };
 
@@ -276,10 +285,25 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
             // the same key.
             let shows_line = proposal.line_instead.is_some();
             proposal.for_one_host = Some(OneHostSetup {
-                key: if shows_line { wrapper.fixed_key() } else { key },
+                key: if shows_line {
+                    wrapper.fixed_key()
+                } else {
+                    job_key.key.clone()
+                },
                 options: remedies::required_options(&doubts),
                 in_background: doubts.contains(&Doubt::Dispatcher),
             });
+        }
+    }
+
+    if proposal.is_open && remedies::is_only_a_word_against_lock(&doubts) {
+        if keys.is_chosen_by_user(&job_key.key) {
+            proposal.placement = Placement::OneHost;
+            proposal.reasons = vec!["another line of this job runs on one host".to_owned()];
+        } else {
+            proposal.placement = Placement::Undecided;
+            proposal.request_for_decision =
+                remedies::request_for_decision(&doubts, job, job_key.shown());
         }
     }
 
@@ -299,7 +323,11 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
         proposal.reasons.splice(..0, warning);
     }
 
-    if had_password {
+    if job_key.has_secret && leads_to_lock {
+        let reason = format!("{}, so you have to name the job", remedies::SECRET_IN_KEY);
+        proposal.reasons.insert(0, reason);
+    }
+    if job_key.had_password {
         proposal
             .reasons
             .insert(0, remedies::CHANGED_KEY_WARNING.to_owned());
@@ -311,7 +339,7 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
 fn describe_doubts(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
     let descriptions = doubts.iter().map(Doubt::to_string);
     match remedies::placement_for_doubt(gravest) {
-        Placement::EveryHost => descriptions.collect(),
+        Placement::EveryHost | Placement::Undecided => descriptions.collect(),
         Placement::Unchanged => descriptions.chain([remedies::remedy(gravest)]).collect(),
         Placement::OneHost => doubts
             .iter()
@@ -327,12 +355,21 @@ impl Proposal {
         self.is_open && self.reasons == [NO_DOUBT]
     }
 
+    /// Returns the comment to ask for, if the job stays as it is until the user has written one.
+    pub(crate) fn request_for_comment(&self) -> Option<&str> {
+        match self.placement {
+            Placement::Undecided => self.request_for_decision.as_deref(),
+            Placement::OneHost => self.request_for_key.as_deref(),
+            Placement::EveryHost | Placement::Unchanged => None,
+        }
+    }
+
     /// Takes an answer that a person has given on this host or on another.
     pub(crate) fn apply_answer(&mut self, runs_on_one_host: bool) {
         self.is_answered = true;
         if runs_on_one_host {
             self.placement = Placement::OneHost;
-        } else if self.placement == Placement::OneHost {
+        } else if self.placement != Placement::Unchanged {
             self.placement = Placement::EveryHost;
         }
     }

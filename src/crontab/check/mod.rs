@@ -7,7 +7,8 @@
 //! | `advice.rs` | what it only mentions, even then |
 //! | `settings.rs` | the advice on the configuration file, and on a job that each host may run in turn |
 //! | `status/`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
-//! | `refusals.rs`, `time_fields.rs` | the lines for which cron may ignore the whole crontab |
+//! | `refusals.rs`, `time_fields.rs` | the lines that cron refuses or misreads |
+//! | `shells.rs`, `comments.rs` | a `SHELL` that cron cannot start; a comment whose options are not in its line |
 //! | `host_checks.rs`, `recipients.rs` | the advice on a check that may choose the host, and on alert entries that share a recipient |
 //! | `date_tests.rs` | a date test under the lock, or in front of an entry that starts too rarely |
 //! | `passwords.rs` | the advice on a password that cron would mail |
@@ -16,6 +17,7 @@
 
 pub(super) mod advice;
 mod calls;
+mod comments;
 mod date_tests;
 pub(super) mod flocks;
 pub(super) mod host_checks;
@@ -26,5 +28,6 @@ mod recipients;
 pub(super) mod refusals;
 pub(super) mod review;
 pub(super) mod settings;
+mod shells;
 pub(super) mod status;
 mod time_fields;

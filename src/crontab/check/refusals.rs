@@ -1,17 +1,18 @@
-//! The lines for which cron may ignore the whole crontab.
+//! The lines for which cron may ignore the whole crontab, start nothing, or start a job at other times.
 //!
 //! Another scheduler, such as supercronic, may accept them, so they are not among the table's errors.
 
-use super::time_fields::{Unreadable, unreadable_times};
+use super::shells::check_shells;
+use super::time_fields::{Unreadable, backward_ranges, items_with_weekday_seven, unreadable_times};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::job_line::{COMMAND_MAX, JobLine};
 use crate::crontab::read::table::{Table, written_variables};
 
-/// Returns a note on each line that this host's cron would refuse, in the order of the lines.
+/// Returns a note on each line that this host's cron would refuse or misread, in the order of the lines.
 pub(crate) fn check_refused_lines(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
-    let mut notes = Vec::new();
+    let mut notes = check_shells(table, host);
     for job in &table.jobs {
         notes.extend(check_time_fields(job, host));
     }
@@ -45,14 +46,27 @@ pub(super) fn check_time_fields(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<L
         Format::User | Format::System => "may ignore the whole crontab",
     };
 
-    unreadable_times(job, is_cronie_possible)
-        .into_iter()
-        .map(|Unreadable { what, remedy }| {
-            job.note(format!(
-                "cron does not understand {what}, and {consequence}; {remedy}"
-            ))
-        })
-        .collect()
+    let mut notes = Vec::new();
+    for Unreadable { what, remedy } in unreadable_times(job, is_cronie_possible) {
+        notes.push(job.note(format!(
+            "cron does not understand {what}, and {consequence}; {remedy}"
+        )));
+    }
+
+    if job.format == Format::Busybox {
+        for Unreadable { what, remedy } in items_with_weekday_seven(job) {
+            notes.push(job.note(format!(
+                "BusyBox's crond has no weekday 7, so {what} matches every day; {remedy}"
+            )));
+        }
+    } else if host.has_debian_cron() {
+        for Unreadable { what, remedy } in backward_ranges(job) {
+            notes.push(job.note(format!(
+                "to Debian's cron, {what} runs backwards and matches nothing; {remedy}"
+            )));
+        }
+    }
+    notes
 }
 
 fn check_command_length(job: &JobLine<'_>) -> Option<LineNote> {

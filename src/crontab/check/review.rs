@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::mem::discriminant;
 
+use super::comments::check_comment_is_applied;
 use super::refusals::check_refused_lines;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{
@@ -28,8 +29,10 @@ pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut mentions = table.warnings.clone();
     mentions.extend(check_refused_lines(table, host));
     mentions.extend(check_missing_settings(table, host));
+    let named = named_keys(table);
     for job in &table.jobs {
         mentions.extend(check_ignored_path_line(job, host));
+        mentions.extend(check_comment_is_applied(job, &named));
         match options_in_comment(job) {
             Ok(_) => {
                 mentions.extend(check_missing_user(job, host).or_else(|| check_missing_lock(job)))

@@ -3,6 +3,8 @@
 //! Debian's cron and cronie accept a list of `*`, values and ranges. Only `*` and a range can have
 //! a step.
 
+use std::collections::BTreeSet;
+
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::read::job_line::JobLine;
 
@@ -89,6 +91,53 @@ pub(super) fn unreadable_times(job: &JobLine<'_>, is_cronie_possible: bool) -> V
     found
 }
 
+/// Returns the ranges that end before they begin. `Sat-Sun` is one, because Sunday is 0.
+pub(super) fn backward_ranges(job: &JobLine<'_>) -> Vec<Unreadable> {
+    let mut found = Vec::new();
+    for (text, field) in job.fields.split(' ').zip(&FIELDS) {
+        for item in text.split(',') {
+            if let Some(range) = field.range(item)
+                && range.first > range.last
+            {
+                found.push(field.misread(item, range));
+            }
+        }
+    }
+    found
+}
+
+/// Returns the weekdays and ranges with a 7, for which BusyBox fills in the whole week.
+pub(super) fn items_with_weekday_seven(job: &JobLine<'_>) -> Vec<Unreadable> {
+    let weekdays = job.fields.split(' ').nth(4).unwrap_or_default();
+    let items: Vec<_> = weekdays
+        .split(',')
+        .filter_map(|item| Some((item, WEEKDAY.range(item)?)))
+        .collect();
+
+    // With `1-7`, the whole week is what was meant.
+    let meant: BTreeSet<_> = items
+        .iter()
+        .flat_map(|(_, range)| WEEKDAY.values(*range))
+        .collect();
+    if meant.len() == WEEKDAYS.len() {
+        return Vec::new();
+    }
+
+    items
+        .into_iter()
+        .filter(|(_, range)| range.first == 7 || range.last == 7)
+        .map(|(item, range)| WEEKDAY.misread(item, range))
+        .collect()
+}
+
+/// A value or a range in a field's list.
+#[derive(Clone, Copy)]
+struct Range {
+    first: u16,
+    last: u16,
+    step: u16,
+}
+
 fn has_odd_space(text: &str) -> bool {
     text.contains(|c: char| c.is_whitespace() && !c.is_ascii())
 }
@@ -147,6 +196,45 @@ impl Field {
         match named.find(|(_, name)| name.eq_ignore_ascii_case(text)) {
             Some((value, _)) => Some(value),
             None => number(text).filter(|value| (self.lowest..=self.highest).contains(value)),
+        }
+    }
+
+    fn range(&self, item: &str) -> Option<Range> {
+        let (ends, step) = item.split_once('/').unwrap_or((item, "1"));
+        let (first, last) = ends.split_once('-').unwrap_or((ends, ends));
+        Some(Range {
+            first: self.value(first)?,
+            last: self.value(last)?,
+            step: number(step).filter(|step| *step > 0)?,
+        })
+    }
+
+    /// Returns the values that a range is meant to have. A backward one wraps around, and Sunday is 0.
+    fn values(&self, Range { first, last, step }: Range) -> BTreeSet<u16> {
+        let highest = if *self == WEEKDAY { 6 } else { self.highest };
+        let count = highest - self.lowest + 1;
+        let end = if last < first { last + count } else { last };
+
+        (first..=end)
+            .step_by(step.into())
+            .map(|value| self.lowest + (value - self.lowest) % count)
+            .collect()
+    }
+
+    /// Describes an item that cron accepts but misreads, with a spelling that suits every cron.
+    fn misread(&self, item: &str, range: Range) -> Unreadable {
+        let values = Vec::from_iter(self.values(range));
+        let runs: Vec<_> = values
+            .chunk_by(|value, next| value + 1 == *next)
+            .map(|run| match run {
+                [first, .., last] => format!("{first}-{last}"),
+                single => single[0].to_string(),
+            })
+            .collect();
+
+        Unreadable {
+            what: format!("'{item}' in the {} field", self.title),
+            remedy: format!("write {} instead", runs.join(",")),
         }
     }
 

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::probably_local;
+use super::probably_local::{Upkeep, find_upkeep};
 use super::result_test::tests_only_its_result;
 use super::script::{ScriptFile, read_scripts};
 use crate::crontab::host::CronHost;
@@ -21,8 +21,8 @@ use crate::script::steps::{ShellStep, parse_steps};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
-    /// It looks after this part of its host.
-    ProbablyHostLocal(&'static str),
+    /// It looks after a part of its host.
+    ProbablyHostLocal(Upkeep),
     /// Its command has the name of its host in it.
     NamesHost,
     /// It runs only after a test, which some hosts may fail.
@@ -44,10 +44,17 @@ pub(in crate::crontab) enum Doubt {
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::ProbablyHostLocal(subject) => write!(
+            Self::ProbablyHostLocal(upkeep) if upkeep.is_only_a_word => write!(
                 f,
-                "this job seems to manage this host's {subject}, so the other hosts probably need \
-                 to run it too"
+                "a word in the command suggests that this job manages this host's {}, but it may \
+                 just as well work on shared data",
+                upkeep.subject
+            ),
+            Self::ProbablyHostLocal(upkeep) => write!(
+                f,
+                "this job seems to manage this host's {}, so the other hosts probably need to run \
+                 it too",
+                upkeep.subject
             ),
             Self::NamesHost => f.write_str(
                 "the command uses the host's name, so the job may do \
@@ -96,12 +103,18 @@ impl fmt::Display for Doubt {
 pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
     let steps = parse_steps(&job.tokens);
     let scripts = read_scripts(job, &steps, host);
-    let subject = probably_local::maintained_host_part(&steps)
-        .or_else(|| scripts.iter().find_map(ScriptFile::maintained_host_part));
+    let upkeep_in_script = || {
+        let subject = scripts.iter().find_map(ScriptFile::maintained_host_part);
+        subject.map(Upkeep::known)
+    };
+    let upkeep = match find_upkeep(&steps) {
+        Some(upkeep) if !upkeep.is_only_a_word => Some(upkeep),
+        guess => upkeep_in_script().or(guess),
+    };
 
     let mut doubts = Vec::new();
-    if let Some(subject) = subject {
-        doubts.push(Doubt::ProbablyHostLocal(subject));
+    if let Some(upkeep) = upkeep {
+        doubts.push(Doubt::ProbablyHostLocal(upkeep));
     }
     if names_host(job, host) {
         doubts.push(Doubt::NamesHost);

@@ -10,6 +10,6 @@
 
 pub(super) mod certainly_local;
 pub(super) mod doubts;
-mod probably_local;
+pub(super) mod probably_local;
 mod result_test;
 mod script;

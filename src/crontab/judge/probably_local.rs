@@ -89,24 +89,40 @@ const SUBJECTS: [UpkeepSubject; 11] = [
     },
 ];
 
-/// Returns the part of its host that a command seems to look after.
-pub(super) fn maintained_host_part(steps: &[ShellStep]) -> Option<&'static str> {
-    let work: Vec<_> = steps.iter().filter(|step| is_work(step)).collect();
-    if let Some(subject) = work
-        .iter()
-        .find_map(|step| host_part_maintained_by_step(step))
-    {
-        return Some(subject);
+/// A part of its host that a command seems to look after.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::crontab) struct Upkeep {
+    pub subject: &'static str,
+    /// Whether only a word in a name suggests it, such as the `logs` in `migrate_admin_logs`.
+    /// Otherwise dblock knows the program or its directory.
+    pub is_only_a_word: bool,
+}
+
+impl Upkeep {
+    pub(super) fn known(subject: &'static str) -> Self {
+        Self {
+            subject,
+            is_only_a_word: false,
+        }
     }
+}
+
+/// Returns the part of its host that a command seems to look after, by the best evidence.
+pub(super) fn find_upkeep(steps: &[ShellStep]) -> Option<Upkeep> {
+    let work: Vec<_> = steps.iter().filter(|step| is_work(step)).collect();
+    let of_steps = work
+        .iter()
+        .filter_map(|step| upkeep_by_step(step))
+        .min_by_key(|upkeep| upkeep.is_only_a_word);
 
     // `: >file` empties a file.
     let empties_a_file = matches!(steps, [only] if only.program() == ":");
     let only_has_file_tools =
         !work.is_empty() && work.iter().all(|step| step.is_one_of(FILE_TOOLS));
     if empties_a_file || only_has_file_tools {
-        Some("files")
+        Some(Upkeep::known(of_steps.map_or("files", |it| it.subject)))
     } else {
-        None
+        of_steps
     }
 }
 
@@ -114,18 +130,18 @@ fn is_work(step: &ShellStep) -> bool {
     !does_no_work(step) && !only_forwards_output(step) && !step.is_one_of(". source")
 }
 
-fn host_part_maintained_by_step(step: &ShellStep) -> Option<&'static str> {
+fn upkeep_by_step(step: &ShellStep) -> Option<Upkeep> {
     let has_verb = |verbs| step.operands().take(2).any(|word| is_among(verbs, word));
     if step.script().starts_with("/etc/init.d/") {
-        return Some("services");
+        return Some(Upkeep::known("services"));
     }
     if step.is_one_of("docker docker-compose podman")
         && has_verb("prune pull restart rm rmi stop up")
     {
-        return Some("containers and images");
+        return Some(Upkeep::known("containers and images"));
     }
     if step.is_one_of("git") && step.operands().any(|word| is_among("fetch pull", word)) {
-        return Some("copy of a repository");
+        return Some(Upkeep::known("copy of a repository"));
     }
 
     let script = step.script().rsplit('/').next().unwrap_or_default();
@@ -135,23 +151,26 @@ fn host_part_maintained_by_step(step: &ShellStep) -> Option<&'static str> {
         return None;
     }
 
-    for subject in &SUBJECTS {
-        let is_its_program = step.is_system_program() && is_among(subject.programs, script);
-        if is_its_program || has_word_of(subject.words) {
-            return Some(subject.name);
-        }
-    }
-
+    let is_program_of =
+        |subject: &UpkeepSubject| step.is_system_program() && is_among(subject.programs, script);
     let is_system_tool = SYSTEM_DIRECTORIES
         .split_whitespace()
         .any(|directory| is_within(step.script(), directory));
-    if is_host_local_step(step) && step.program() == "find" {
-        Some("files")
-    } else if is_host_local_step(step) || is_system_tool {
-        Some("system")
-    } else {
-        None
-    }
+    let is_known = is_system_tool || is_host_local_step(step) || SUBJECTS.iter().any(is_program_of);
+
+    let named = SUBJECTS
+        .iter()
+        .find(|subject| is_program_of(subject) || has_word_of(subject.words));
+    let subject = match named {
+        Some(subject) => subject.name,
+        None if is_host_local_step(step) && step.program() == "find" => "files",
+        None if is_known => "system",
+        None => return None,
+    };
+    Some(Upkeep {
+        subject,
+        is_only_a_word: !is_known,
+    })
 }
 
 /// Returns the words that say what a step does: those in the names of its script and its tasks,
@@ -178,7 +197,7 @@ pub(super) fn host_part_maintained_in_script(steps: &[ShellStep]) -> Option<&'st
     steps
         .iter()
         .filter(|step| is_plainly_upkeep(step))
-        .find_map(host_part_maintained_by_step)
+        .find_map(|step| Some(upkeep_by_step(step)?.subject))
 }
 
 fn is_plainly_upkeep(step: &ShellStep) -> bool {

@@ -67,7 +67,7 @@ impl RunOption {
 
 /// Reads the options at the beginning of some tokens. Returns them and the remaining tokens, or
 /// the first option that `dblock run` does not have.
-pub(super) fn parse_run_options(
+pub(in crate::crontab) fn parse_run_options(
     mut tokens: &[ShellToken],
 ) -> Result<(Vec<RunOption>, &[ShellToken]), &ShellToken> {
     let mut options = Vec::new();

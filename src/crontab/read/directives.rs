@@ -1,6 +1,6 @@
 //! The options of `dblock run` in the `# dblock:` comment above a job.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::arguments::parse_run_options;
 use super::comments::SKIP;
@@ -27,12 +27,12 @@ pub(in crate::crontab) fn named_keys(table: &Table<'_>) -> NamedKeys {
     table.jobs.iter().filter_map(named_key).collect()
 }
 
-/// Returns the options in the comment above a job, each as it is to be written.
+/// Returns the options in the comment above a job, by name, each as it is to be written.
 pub(in crate::crontab) fn options_in_comment(
     job: &JobLine<'_>,
-) -> Result<Vec<(&'static str, String)>, LineNote> {
+) -> Result<BTreeMap<&'static str, String>, LineNote> {
     if job.is_skipped() {
-        return Ok(Vec::new());
+        return Ok(BTreeMap::new());
     }
 
     let text = job.directive.unwrap_or_default();
@@ -49,11 +49,15 @@ pub(in crate::crontab) fn options_in_comment(
         return Err(fail(&format!("'{}'", word.text)));
     }
 
-    let mut written = Vec::new();
+    let mut written = BTreeMap::new();
     for option in options {
         // A comment may have a `%` with or without its backslash.
         let unescaped = option.text_without_cluster(text).replace("\\%", "%");
-        written.push((option.name, job.escape_percent(&unescaped)));
+        let escaped = job.escape_percent(&unescaped);
+        written
+            .entry(option.name)
+            .and_modify(|earlier| *earlier = format!("{earlier} {escaped}"))
+            .or_insert(escaped);
     }
     Ok(written)
 }

@@ -5,8 +5,10 @@
 
 use super::command::main_commands;
 use super::passwords::password_writer_and_reader;
-use crate::script::shell::{ShellToken, TokenKind};
+use crate::masking::without_passwords;
+use crate::script::shell::{self, ShellToken, TokenKind};
 use crate::script::steps::is_among;
+use crate::script::syntax::span_of;
 
 /// Programs that start another one, which says more about the job.
 const LAUNCHERS: &str = "bash bundle chronic cronic dash env exec flock ionice java nice node nohup \
@@ -17,10 +19,33 @@ const CHECKSUM_DIGITS: usize = 4;
 
 /// Returns a key without its checksum.
 fn job_name(tokens: &[ShellToken]) -> String {
+    name_of_command(naming_command(tokens))
+}
+
+/// Returns the simple command after which a job is named.
+fn naming_command(tokens: &[ShellToken]) -> &[ShellToken] {
     match password_writer_and_reader(tokens) {
-        Some((_, reader)) if legacy_name_with_password(tokens).is_some() => name_of_command(reader),
-        _ => name_of_command(main_commands(tokens).next().unwrap_or(tokens)),
+        Some((_, reader)) if legacy_name_with_password(tokens).is_some() => reader,
+        _ => main_commands(tokens).next().unwrap_or(tokens),
     }
+}
+
+/// Returns whether a job's `name` is made from a part of its `command` that dblock masks. Keys never
+/// change, so the naming doesn't know the newer kinds of secret, such as `?secret_key_base=X`.
+pub(in crate::crontab) fn reveals_secret(name: &str, command: &str, tokens: &[ShellToken]) -> bool {
+    let written = &command[span_of(naming_command(tokens))];
+    let masked = without_passwords(written);
+    if masked == written {
+        return false;
+    }
+
+    // The name is harmless if the masked command would get it too, with or without its queries.
+    let masked_tokens = shell::tokenize(&masked).unwrap_or_default();
+    let without_queries: Vec<_> = masked_tokens
+        .iter()
+        .map(|token| without_secret_query(token, |_| true))
+        .collect();
+    name != name_of_command(&masked_tokens) && name != name_of_command(&without_queries)
 }
 
 /// Returns the name that version 0.2.1 gave to a job, if it has a word that the job pipes into

@@ -56,13 +56,21 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily curl -f db:8008/primary && report               => OneHost may skip the job too
         @daily ./check || exit 0; report                       => OneHost may skip the job too
         @daily journalctl --vacuum-time=7d                     => EveryHost logs
-        @daily /usr/bin/php /opt/clearTmp.php                  => EveryHost temporary files
-        @daily "/opt/.acme.sh"/acme.sh --cron                  => EveryHost certificates
+        @daily /usr/bin/php /opt/clearTmp.php                  => Undecided temporary files
+        @daily "/opt/.acme.sh"/acme.sh --cron                  => Undecided certificates
+        @daily manage.py migrate_admin_logs                    => Undecided logs
+        @daily manage.py copy_log | grep -v fine               => Undecided logs
+        @daily manage.py copy_log && systemctl reload shop     => EveryHost services
+        @daily /opt/clear_cache $(hostname)                    => EveryHost temporary files
+        @daily /opt/weekly.sh logs                             => EveryHost packages
+        @daily /usr/sbin/rotate-logs                           => EveryHost logs
+        @daily certbot renew                                   => EveryHost certificates
+        @daily rm cache                                        => EveryHost temporary files
         @daily /opt/weekly.sh                                  => EveryHost packages
         @daily ntpdate -s time.test                            => EveryHost clock
         @daily fstrim -a                                       => EveryHost disks
         @daily /etc/init.d/php-fpm stop                        => EveryHost services
-        @daily curl -s http://localhost:8000/health            => EveryHost health
+        @daily curl -s http://localhost:8000/health            => Undecided health
         @daily docker compose pull                             => EveryHost images
         @daily puppet agent --onetime                          => EveryHost configuration
         @daily run-parts /opt/nightly                          => EveryHost cron jobs
@@ -223,6 +231,35 @@ fn password_that_is_piped_in_is_not_shown() {
     let proposal = proposals("#Ansible: a\n@daily echo 'S3same!' | sudo -S report").remove(0);
     assert!(proposal.line_instead.is_some());
     assert!(!format!("{proposal:?}").contains("S3same"), "{proposal:?}");
+}
+
+#[test]
+fn a_job_that_needs_a_comment_stays_as_it_is_among_those_that_get_one() {
+    let postponed = "@daily manage.py copy_log\n\
+        @daily php cron.php?secret_key_base=x\n\
+        @hourly php cron.php?secret_key_base=x\n";
+    let with_others = format!("@daily logrotate x\n{postponed}@daily report\n");
+
+    let text = installed(&with_others, None);
+
+    let start = format!("# dblock: skip\n@daily logrotate x\n{postponed}@daily dblock run ");
+    assert!(text.starts_with(&start), "{text}");
+}
+
+#[test]
+fn a_comment_decides_for_all_lines_of_its_job() {
+    for job in ["manage.py copy_log", "php cron.php?secret_key_base=x"] {
+        let text = format!("# dblock: --key mine\n0 2 * * * {job}\n0 14 * * * {job}\n");
+        let text = installed(&text, None);
+        assert_eq!(text.matches("--key mine -- ").count(), 2, "{text}");
+    }
+}
+
+#[test]
+fn a_suggested_line_has_no_secret_in_its_key() {
+    let proposal = proposals("#Ansible: a\n@daily php cron.php?secret_key_base=x").remove(0);
+    let line = proposal.line_instead.expect("a line");
+    assert!(line.contains(" --key NAME "), "{line}");
 }
 
 #[test]

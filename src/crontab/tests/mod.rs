@@ -39,7 +39,7 @@ impl NameLookup for FakeHost {
 
     fn finds_program(&self, program: &str, path: &str) -> bool {
         let is_in_path = path.split(':').any(|directory| directory == "/usr/bin");
-        program == "/opt/dblock"
+        ["/opt/dblock", "/bin/sh", "/bin/dash"].contains(&program)
             || (["dblock", "mail", "rm", "true"].contains(&program) && is_in_path)
     }
 }
@@ -119,6 +119,7 @@ pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     mode: Mode::Filter,
     is_scheduler_known: true,
     keep_output_lines: &[],
+    postponed_lines: &[],
 };
 
 pub(super) fn converted(text: &str, format: Option<Format>) -> Result<EditedCrontab, LineNote> {
@@ -272,6 +273,32 @@ fn keys_are_distinct_and_do_not_depend_on_other_lines() {
 }
 
 #[test]
+fn a_new_key_is_reported_only_if_it_is_made_from_a_secret() {
+    let options = ConvertOptions {
+        has_password: crate::masking::has_password,
+        ..OPTIONS
+    };
+    let table = r#"
+        @daily php /srv/cron.php?secret_key_base=hunter                   => reveal
+        @daily cd /srv && php 'cron.php?secret_key_base=a/hunter' >log    => reveal
+        @daily sh -c 'cron.php?secret_key_base=hunter now'                => reveal
+        # dblock: --tries 2\n@daily php cron.php?secret_key_base=hunter   => add '--key NAME'
+        # dblock: -k a\n@daily php cron.php?secret_key_base=hunter        =>
+        @daily php cron.php?key=hunter                                    =>
+        @daily php cron.php?task=mail                                     =>
+        @daily curl https://shop.test/cron?secret_key_base=hunter         =>
+        @daily PGPASSWORD=hunter pg_dump shop                             =>
+        @daily mysqldump shop -phunter                                    =>
+        @daily echo hunter | gpg --passphrase-fd 0 -c file                =>"#;
+    for (text, words) in cases(table) {
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        let edit = convert(&table, &options, &FakeHost).expect(&text);
+        assert_one_note(&edit.secret_keys, words, &text);
+        assert!(!format!("{:?}", edit.notes).contains("hunter"), "{edit:?}");
+    }
+}
+
+#[test]
 fn edits_of_a_converted_crontab_are_followed() {
     let again = |text: &str| converted(text, None).expect(text).text;
     let once = again("0 2 * * * /opt/a\n");
@@ -293,6 +320,7 @@ fn edits_of_a_converted_crontab_are_followed() {
     for on_purpose in [
         "0 * * * * dblock run --every '0 2 * * *' --grace 1d -k k x\n",
         "0 0 * * * dblock run --every @daily -k k x\n",
+        "* * * * * dblock run --every 30s -k k x\n* * * * * sleep 30; dblock run --every 30s -k k x\n",
         "0 9 1-7 * * test $(date +\\%u) = 7 && dblock run --every '0 9 * * SUN#1' -k k x\n",
     ] {
         assert_eq!(again(on_purpose), on_purpose);
@@ -339,6 +367,8 @@ fn check_finds_each_kind_of_mistake() {
         */15 * * * * RUN x                           => differs from the time fields
         0 2 * * 1-5 RUN x                            => change it to '0 2 * * 1-5'
         0 * * * * dblock run --every 1d -k k x       => differs from the time fields
+        */5 * * * * dblock run --every 1m -k k x     => differs from the time fields
+        * * * * * sleep 30; dblock run --every 30s -k k x =>
         0 2 * * * RUN dump | gzip >backup.gz         => the | is outside
         0 2 * * * RUN export && send                 => the && is outside
         0 2 * * * RUN dump 2>&1 >out                 => the > is outside

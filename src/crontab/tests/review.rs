@@ -33,8 +33,21 @@ fn review_mentions_each_kind_of_doubt() {
         0 2 * * * OLD php artisan schedule:run            => --leftovers leave
         0 2 * * * OLD /opt/careful.sh                     => uses pgrep
         PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials
-        SHELL=/bin/bash\n0 2 * * * OLD /opt/bare          => unless a shell starts it
+        SHELL=/bin/dash\n0 2 * * * OLD /opt/bare          => unless a shell starts it
         0 2 * * * dblock run --every '0 2 * * *' --key echo-pw-5a19 -- /bin/sh -c 'echo pw | sudo -S x' => reveals the password
+        # dblock: --at-most-once\n0 2 * * * OLD x         => sets --at-most-once, but
+        # dblock: --key other\n0 2 * * * OLD x            => again with --install
+        # dblock: --ttl 1m\n0 2 * * * dblock run -k k x   => edit the line
+        # dblock: --ttl 1m\n0 2 * * * sh -c 'dblock run -k k x' => edit the line
+        # dblock: --ttl 1m\n#Ansible: r\n0 2 * * * RUN x  => in your Ansible configuration
+        # dblock: --ttl 1m\n#0 1 * * * old\n0 2 * * * RUN x =>
+        # dblock: -k 'k'\n0 2 * * * RUN x                 =>
+        SHELL=/bin/zsh\n0 2 * * * RUN x                   => install that shell, or write SHELL=/bin/sh
+        SHELL=dash\n0 2 * * * RUN x                       => write SHELL=/bin/dash
+        SHELL=/usr/bin/env dash\n0 2 * * * RUN x          => write SHELL=/bin/dash
+        SHELL=$HOME/bin/dash\n0 2 * * * RUN x             => does not expand
+        SHELL="/bin/dash"\n0 2 * * * RUN x                =>
+        SHELL=/bin/zsh\nSHELL=/bin/sh\n0 2 * * * RUN x    =>
         # dblock: --key k-5a19\n0 2 * * * OLD logrotate x =>
         0 2 * * * RUN logrotate /etc/logrotate.conf       =>
         0 2 * * * logrotate /etc/logrotate.conf           =>
@@ -45,6 +58,30 @@ fn review_mentions_each_kind_of_doubt() {
         let table = Table::read(&text, None, &FakeHost).expect(&text);
         assert_one_note(&review(&table, &FakeHost), words, &text);
         assert_eq!(find_mistakes(&table, &FakeHost), [], "{text}");
+    }
+}
+
+#[test]
+fn a_conversion_applies_every_comment_that_the_review_mentions() {
+    for options in [
+        "--at-most-once",
+        "-qk other --tries=2",
+        "--on-failure 'echo 1%'",
+        "--success-exit 3 --success-exit 24",
+    ] {
+        let text = format!(
+            "# dblock: {options}\n\
+             @daily dblock run --every @daily -k k --success-exit 1 --success-exit 2 -- x\n"
+        );
+        let notes_on = |text: &str| {
+            let table = Table::read(text, None, &FakeHost).expect(text);
+            review(&table, &FakeHost)
+        };
+        assert_one_note(&notes_on(&text), "has not been applied", &text);
+
+        let installed = install::installed(&text, None);
+        assert_eq!(notes_on(&installed), [], "{installed}");
+        assert_eq!(install::installed(&installed, None), installed);
     }
 }
 

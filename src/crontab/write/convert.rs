@@ -35,6 +35,8 @@ pub(crate) struct EditedCrontab {
     pub new_keys: Vec<LineNote>,
     /// The lines that are now locked, but may belong on every host. A comment has to decide.
     pub undecided: Vec<LineNote>,
+    /// The lines whose new key contains a secret. A comment has to name another.
+    pub secret_keys: Vec<LineNote>,
     /// Those of the `notes` that report a corrected `--every`, each with the new value.
     pub corrections: BTreeMap<LineNote, String>,
 }
@@ -48,6 +50,7 @@ struct Changes {
     notes: Vec<LineNote>,
     new_keys: Vec<LineNote>,
     undecided: Vec<LineNote>,
+    secret_keys: Vec<LineNote>,
     corrections: BTreeMap<LineNote, String>,
 }
 
@@ -96,6 +99,7 @@ impl Changes {
             notes: self.notes,
             new_keys: self.new_keys,
             undecided: self.undecided,
+            secret_keys: self.secret_keys,
             corrections: self.corrections,
         }
     }
@@ -223,6 +227,7 @@ fn wrap_jobs(
         // between its lines.
         let is_left_to_its_writer =
             job.marker.is_some() && job.directive.is_none() && options.mode != Mode::Filter;
+        let is_postponed = options.postponed_lines.binary_search(&job.line).is_ok();
         let keeps_lock = job.is_directive_stray && mentions_dblock(job);
         if job.is_skipped() && !keeps_lock {
             skip_job(job, options.mode, &mut changes)?;
@@ -230,7 +235,7 @@ fn wrap_jobs(
             if let Some(locked) = LockedCommand::parse(job) {
                 add_notes_on_locked_job(job, &locked, &mut changes);
             }
-        } else if is_left_to_its_writer {
+        } else if is_left_to_its_writer || is_postponed {
             changes.add_note(job, "not converted, so it runs on each host");
         } else if let Some(times) = times_of(job)? {
             let wrapper = Wrapper::new(job, &times, options, host);
@@ -291,40 +296,47 @@ fn skip_comment_removes_lock(job: &JobLine<'_>, locked: &LockedCommand<'_>, mode
 fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
     let Wrapper { job, host, .. } = *wrapper;
     // A host-local line reserves its key too, so that the keys of the other lines do not change.
-    let JobKey { key, had_password } = wrapper.key(keys)?;
+    let job_key = wrapper.key(keys)?;
+    let (key, shown_key) = (&job_key.key, job_key.shown());
 
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
-    if is_undecided && !keys.is_chosen_by_user(&key) && is_certainly_host_local(job) {
+    if is_undecided && !keys.is_chosen_by_user(key) && is_certainly_host_local(job) {
         let text = format!(
             "runs on each host, because it only affects the host that runs it; to run it on only \
-             one host, put '# dblock: --key {key}' above it"
+             one host, put '# dblock: --key {shown_key}' above it"
         );
         changes.add_note(job, text);
         return Ok(());
     }
 
-    changes.set_command(job, wrapper.command(&key), &format!("key {key}"))?;
+    if job_key.has_secret {
+        changes.set_command(job, wrapper.command(key), "needs a key of your choice")?;
+        let request = remedies::request_for_key(job);
+        changes.secret_keys.push(job.note(request));
+    } else {
+        changes.set_command(job, wrapper.command(key), &format!("key {key}"))?;
+    }
 
     if let Some(note) = note_on_first_word(job, &wrapper.tokens[0], host) {
         changes.notes.push(note);
     }
-    if had_password {
+    if job_key.had_password {
         let warning = format!("warning: {}", remedies::CHANGED_KEY_WARNING);
         changes.new_keys.push(job.note(warning));
     }
     if is_undecided {
-        report_doubts(wrapper, &key, keys, changes);
+        report_doubts(wrapper, &job_key, keys, changes);
     }
     Ok(())
 }
 
 /// Notes the doubts about a job that the filter has converted without a comment.
-fn report_doubts(wrapper: &Wrapper<'_>, key: &str, keys: &Keys, changes: &mut Changes) {
+fn report_doubts(wrapper: &Wrapper<'_>, job_key: &JobKey, keys: &Keys, changes: &mut Changes) {
     let job = wrapper.job;
     let doubts = find_doubts(job, wrapper.host);
 
-    if let Some(request) = remedies::request_for_decision(&doubts, job, key)
-        && !keys.is_chosen_by_user(key)
+    if let Some(request) = remedies::request_for_decision(&doubts, job, job_key.shown())
+        && !keys.is_chosen_by_user(&job_key.key)
     {
         changes.undecided.push(job.note(request));
     } else if let Some(warning) = remedies::conversion_warning(&doubts, wrapper) {
@@ -437,11 +449,17 @@ fn command_with_options(
 ) -> String {
     let mut command = String::new();
     let mut copied_up_to = 0;
+    let mut replaced = HashSet::new();
     for option in &locked.options {
-        command += &job.command[copied_up_to..option.span.start];
-        match wanted.remove(option.name) {
-            Some(replacement) => command += &option.replaced_by(&replacement),
-            None => command += &job.command[option.span.clone()],
+        let blanks = &job.command[copied_up_to..option.span.start];
+        if let Some(replacement) = wanted.remove(option.name) {
+            command += blanks;
+            command += &option.replaced_by(&replacement);
+            replaced.insert(option.name);
+        } else if !replaced.contains(option.name) {
+            // The replacement of a repeated option, such as `--success-exit`, stands for all of its uses.
+            command += blanks;
+            command += &job.command[option.span.clone()];
         }
         copied_up_to = option.span.end;
     }

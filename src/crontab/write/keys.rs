@@ -23,6 +23,9 @@ const TRIES: usize = 1 << 20;
 /// job of the crontab with the same command.
 const CHECKSUMS_COMPARED: usize = 8;
 
+/// What messages show in place of a key that contains a secret.
+pub(super) const KEY_PLACEHOLDER: &str = "NAME";
+
 /// The keys of a crontab's jobs.
 #[derive(Default)]
 pub(in crate::crontab) struct Keys {
@@ -31,6 +34,8 @@ pub(in crate::crontab) struct Keys {
     taken: HashSet<String>,
     /// The keys of the jobs that are converted or have a comment.
     chosen: HashSet<String>,
+    /// The newly generated keys that contain a secret.
+    with_secret: HashSet<String>,
     /// For each identity, the checksum at which the last search for a free key has ended.
     searches: HashMap<String, Hasher>,
 }
@@ -40,6 +45,27 @@ pub(in crate::crontab) struct JobKey {
     pub key: String,
     /// Whether version 0.2.1 gave it another key, with a password in it.
     pub had_password: bool,
+    /// Whether it is new, and contains a secret from the command.
+    pub has_secret: bool,
+}
+
+impl JobKey {
+    /// Returns the key as a message may show it.
+    pub(in crate::crontab) fn shown(&self) -> &str {
+        if self.has_secret {
+            KEY_PLACEHOLDER
+        } else {
+            &self.key
+        }
+    }
+
+    fn harmless(key: String) -> Self {
+        Self {
+            key,
+            had_password: false,
+            has_secret: false,
+        }
+    }
 }
 
 impl Keys {
@@ -74,10 +100,14 @@ impl Keys {
     ) -> Result<JobKey, LineNote> {
         let fingerprint = fingerprint(job, command);
         if let Some(key) = self.by_job.get(&fingerprint) {
-            let key = key.clone();
-            return Ok(JobKey {
-                key,
-                had_password: false,
+            let has_secret = self.with_secret.contains(key);
+            return Ok(match named_key(job) {
+                Some(named) if has_secret => JobKey::harmless(named),
+                _ => JobKey {
+                    key: key.clone(),
+                    had_password: false,
+                    has_secret,
+                },
             });
         }
 
@@ -93,16 +123,17 @@ impl Keys {
 
         // Further lines of the job get the key that a comment names, too.
         let job_key = match named_key(job) {
-            Some(key) => JobKey {
-                key,
-                had_password: false,
-            },
+            Some(key) => JobKey::harmless(key),
             None => JobKey {
                 key: naming::generated_key(&name, checksum),
                 had_password: former.is_some(),
+                has_secret: naming::reveals_secret(&bare_name, job.command, tokens),
             },
         };
 
+        if job_key.has_secret {
+            self.with_secret.insert(job_key.key.clone());
+        }
         self.by_job.insert(fingerprint, job_key.key.clone());
         self.taken.insert(job_key.key.clone());
         if job.directive.is_some() {
@@ -139,7 +170,7 @@ impl Keys {
     }
 
     /// Returns whether the user has put another line with this key under the lock.
-    pub(super) fn is_chosen_by_user(&self, key: &str) -> bool {
+    pub(in crate::crontab) fn is_chosen_by_user(&self, key: &str) -> bool {
         self.chosen.contains(key)
     }
 

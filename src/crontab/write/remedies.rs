@@ -1,5 +1,6 @@
 //! What to do about each doubt.
 
+use super::keys::KEY_PLACEHOLDER;
 use super::wrapper::Wrapper;
 use crate::crontab::judge::doubts::Doubt;
 use crate::crontab::read::job_line::JobLine;
@@ -23,6 +24,8 @@ pub(crate) enum Placement {
     EveryHost,
     /// It stays as it is, until a person has rewritten it.
     Unchanged,
+    /// dblock proposes nothing. It stays as it is, and gets no comment.
+    Undecided,
 }
 
 pub(in crate::crontab) fn placement_for_doubt(doubt: Doubt) -> Placement {
@@ -36,6 +39,17 @@ pub(in crate::crontab) fn placement_for_doubt(doubt: Doubt) -> Placement {
         | Doubt::DatedRelease => Placement::Unchanged,
         Doubt::EndsIn(_) | Doubt::LooksForItself(_) => Placement::OneHost,
     }
+}
+
+/// Returns whether nothing but a word in a name speaks against putting a job under the lock.
+pub(in crate::crontab) fn is_only_a_word_against_lock(doubts: &[Doubt]) -> bool {
+    let [Doubt::ProbablyHostLocal(upkeep), others @ ..] = doubts else {
+        return false;
+    };
+    upkeep.is_only_a_word
+        && others
+            .iter()
+            .all(|doubt| placement_for_doubt(*doubt) == Placement::OneHost)
 }
 
 /// Returns the options that a job with these doubts needs under the lock, each after a space.
@@ -122,8 +136,8 @@ pub(super) fn conversion_warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Opt
     })
 }
 
-/// Returns the filter's question about a job that may belong on every host, if it has such a doubt.
-pub(super) fn request_for_decision(
+/// Returns the question about a job that may belong on every host, if it has such a doubt.
+pub(in crate::crontab) fn request_for_decision(
     doubts: &[Doubt],
     job: &JobLine<'_>,
     key: &str,
@@ -134,14 +148,34 @@ pub(super) fn request_for_decision(
             Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest
         )
     })?;
-    let place = match job.marker {
-        Some(marker) if marker.covers_only_next_job() => format!("{}'s comment", marker.program),
-        _ => "the line".to_owned(),
-    };
+    let place = place_below_comment(job);
     Some(format!(
         "{doubt}; above {place}, put '# dblock: skip' to leave the job unlocked on every host, or \
          '# dblock: --key {key}' to run it on only one"
     ))
+}
+
+/// Says why a job needs a key of the user's choice.
+pub(in crate::crontab) const SECRET_IN_KEY: &str =
+    "a generated key would reveal a secret from this command";
+
+/// Returns the request to name a job whose generated key has a secret.
+pub(in crate::crontab) fn request_for_key(job: &JobLine<'_>) -> String {
+    let how = match job.directive {
+        Some(_) => format!("add '--key {KEY_PLACEHOLDER}' to its '# dblock:' comment"),
+        None => format!(
+            "put '# dblock: --key {KEY_PLACEHOLDER}' above {}",
+            place_below_comment(job)
+        ),
+    };
+    format!("{SECRET_IN_KEY}; choose a name for the job, and {how} on every host")
+}
+
+fn place_below_comment(job: &JobLine<'_>) -> String {
+    match job.marker {
+        Some(marker) if marker.covers_only_next_job() => format!("{}'s comment", marker.program),
+        _ => "the line".to_owned(),
+    }
 }
 
 /// Returns whether the remedy for a converted job is to take it out of the lock.

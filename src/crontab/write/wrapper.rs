@@ -1,6 +1,6 @@
 //! Writes the `dblock run … --` that goes before a job's command.
 
-use super::keys::{JobKey, Keys};
+use super::keys::{JobKey, KEY_PLACEHOLDER, Keys};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{
     CronHost, StoreSetting, always_finds_program, shell_requirement, withheld_password,
@@ -32,6 +32,8 @@ pub(crate) struct ConvertOptions<'a> {
     pub is_scheduler_known: bool,
     /// The lines whose jobs get `--keep-output`.
     pub keep_output_lines: &'a [usize],
+    /// The lines that stay as they are, until the user has written a comment above them. Sorted.
+    pub postponed_lines: &'a [usize],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +97,9 @@ impl<'a> Wrapper<'a> {
     /// Returns the key of [`Self::line_with_fixed_key`].
     pub(in crate::crontab) fn fixed_key(&self) -> String {
         let (name, _) = naming::current_and_legacy_name(self.tokens, self.options.has_password);
+        if naming::reveals_secret(&name, self.job.command, self.tokens) {
+            return KEY_PLACEHOLDER.to_owned();
+        }
         naming::fixed_key(&format!("{}{name}", self.options.prefix), self.job.command)
     }
 

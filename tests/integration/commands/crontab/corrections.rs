@@ -57,3 +57,34 @@ fn the_advised_date_tests_pick_the_right_days() {
         }
     }
 }
+
+#[test]
+fn a_comment_fails_the_strict_check_until_install_has_applied_it() {
+    let host = Host::new("0 6 * * * /opt/invoices.sh\n");
+    let advice = "'# dblock: --at-most-once' above the job, and run --install again";
+    host.install("--yes").code(0).says(&[advice]);
+    let commented = format!("# dblock: --at-most-once\n{}", host.read("installed"));
+    host.write("installed", &commented, 0o600);
+
+    let strict = "dblock crontab --check --strict installed";
+    let check = host.shell(strict).run().code(1);
+    assert!(check.text().contains("--install"), "{}", check.text());
+    host.shell("dblock crontab --check installed").run().code(0);
+
+    host.install("--yes").code(0);
+    assert!(host.read("installed").contains(" --at-most-once -- "));
+    host.shell(strict).run().code(0);
+}
+
+#[test]
+fn two_entries_for_every_thirty_seconds_need_no_correction() {
+    let run = format!("{PROGRAM} run --every 30s --key poll -- true");
+    let entries = format!("* * * * * {run}\n* * * * * sleep 30; {run}\n");
+    let host = Host::new(&entries);
+
+    host.install("--yes").code(0);
+
+    assert_eq!(host.read("installed"), entries);
+    let strict = "dblock crontab --check --strict installed";
+    host.shell(strict).run().code(0);
+}

@@ -10,7 +10,7 @@ const REPORT: &str = "0 2 * * * /bin/echo report\n";
 const SYSTEM_PATH: &str = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin";
 
 impl Site {
-    fn with_busybox() -> Option<Self> {
+    pub(super) fn with_busybox() -> Option<Self> {
         let site = Self::new()?;
         site.run(
             "cp \"$(command -v busybox)\" /usr/sbin/busybox.new &&
@@ -34,7 +34,7 @@ impl Site {
     }
 
     #[track_caller]
-    fn await_text(&self, name: &str, words: &str) -> String {
+    pub(super) fn await_text(&self, name: &str, words: &str) -> String {
         wait::within(LIMIT, words, || {
             let text = self.read(name);
             wait::check(text.contains(words), text)

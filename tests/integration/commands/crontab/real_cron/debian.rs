@@ -64,6 +64,21 @@ fn the_check_names_the_field_and_a_spelling_that_cron_accepts() {
 }
 
 #[test]
+fn the_check_names_a_spelling_for_a_backward_range() {
+    let Some(site) = Site::new() else { return };
+    for (wrong, spelling) in [
+        ("0 8 * * Sat-Sun", "write 0,6 "),
+        ("0 8 * * Fri-Mon", "write 0-1,5-6 "),
+        ("0 22-4/2 * * *", "write 0,2,4,22 "),
+        ("0 8 1 Nov-Feb *", "write 1-2,11-12 "),
+    ] {
+        site.write("tab", &skipped_entry(wrong));
+        let strict = site.run(STRICT).code(1);
+        assert!(strict.text().contains(spelling), "{}", strict.text());
+    }
+}
+
+#[test]
 fn the_check_leaves_every_and_the_usual_forms_alone() {
     let Some(site) = Site::new() else { return };
     let mut crontab =

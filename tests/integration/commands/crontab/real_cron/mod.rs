@@ -2,6 +2,7 @@
 
 mod busybox;
 mod debian;
+mod starts;
 
 use std::fs;
 use std::time::Duration;
