@@ -14,7 +14,7 @@
 
 use std::time::Duration;
 
-use super::hold_back::HoldBack;
+use super::parts::HoldBack;
 use super::{
     AbortReason, Acquisition, Activity, Cleanup, EXTRA_CALL_TIME, NextCall, Refusal, Step,
     WaitLimit, backoff,

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::parts::HoldBack;
 use super::{Acquisition, NextCall, Step};
 use crate::lease::call::Call;
 use crate::schedule::Stage;
@@ -19,14 +20,6 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The end of the wait is kept for getting the lock, so that holding back costs no run.
 const TIME_TO_RESTART: Duration = Duration::from_secs(5);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum HoldBack {
-    No,
-    /// A call has failed, and the store has not been seen to accept writes since.
-    OnceStoreIsBack,
-    Until(Tick),
-}
 
 impl Acquisition {
     /// Returns the call that has to come before an attempt, if the store has failed lately.

@@ -27,8 +27,9 @@ mod wanted;
 
 use std::time::Duration;
 
-use self::hold_back::HoldBack;
-use self::parts::{CheckIns, KeyView, Pending, QueueEntry, Retries, StoreContact, StrayRows};
+use self::parts::{
+    CheckIns, HoldBack, KeyView, Pending, QueueEntry, Retries, StoreContact, StrayRows,
+};
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Grant, Holder, Owner, Request};
 use crate::store::{Acquired, End, Place, StoreError};

@@ -2,6 +2,7 @@
 
 mod check_ins;
 mod contact;
+mod hold_back;
 mod key_view;
 mod queue_entry;
 mod retries;
@@ -9,6 +10,7 @@ mod stray_rows;
 
 pub(super) use check_ins::{CheckIns, Pending};
 pub(super) use contact::StoreContact;
+pub(super) use hold_back::HoldBack;
 pub(super) use key_view::KeyView;
 pub(super) use queue_entry::QueueEntry;
 pub(super) use retries::Retries;
