@@ -49,12 +49,13 @@ fn a_host_whose_run_fails_with_kept_output_is_remembered() {
     assert_eq!(listed(&fleet)[0]["jobs"], 1);
 }
 
-/// Starts the entries for this hour on each host.
+/// Starts the entries for this hour on each host in turn, so none of them may wait for another.
 fn night(fleet: &Fleet, day: u32, hour: u32, keys: &[&str], hosts: &[&str]) {
     fleet.at(&format!("01-{day:02} {hour:02}:00"));
     for key in keys {
         for host in hosts {
-            let line = format!("dblock run --key {key} --every '0 {hour} * * *' -- true");
+            let line =
+                format!("dblock run --key {key} --every '0 {hour} * * *' --prefer '' -- true");
             fleet.shell_on(host, &line).run().code(0);
         }
     }
