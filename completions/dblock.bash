@@ -371,7 +371,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__alert)
-            opts="-q -v -h --command --match --name --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-q -v -h --command --match --except --name --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -382,6 +382,13 @@ _dblock() {
                     return 0
                     ;;
                 --match)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --except)
                     COMPREPLY=("${cur}")
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
                         compopt -o nospace
@@ -466,19 +473,12 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__block)
-            opts="-k -q -v -h --match --wait --key --for --reason --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -q -v -h --wait --key --for --reason --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --match --except --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
-                --match)
-                    COMPREPLY=("${cur}")
-                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
-                        compopt -o nospace
-                    fi
-                    return 0
-                    ;;
                 --wait)
                     COMPREPLY=("${cur}")
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
@@ -566,6 +566,20 @@ _dblock() {
                     ;;
                 --log-format)
                     COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --match)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --except)
+                    COMPREPLY=("${cur}")
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
                         compopt -o nospace
                     fi
@@ -2134,19 +2148,12 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__resolve)
-            opts="-k -y -q -v -h --match --key --reason --yes --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -y -q -v -h --key --reason --yes --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --match --except --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
-                --match)
-                    COMPREPLY=("${cur}")
-                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
-                        compopt -o nospace
-                    fi
-                    return 0
-                    ;;
                 --key)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -2220,6 +2227,20 @@ _dblock() {
                     ;;
                 --log-format)
                     COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --match)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --except)
+                    COMPREPLY=("${cur}")
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
                         compopt -o nospace
                     fi
@@ -2598,7 +2619,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__status)
-            opts="-k -q -v -h --key --match --host --expired --all --json --keys --watch --check --max-age --max-skips --max-held --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -q -v -h --key --host --expired --all --json --keys --watch --check --max-age --max-skips --max-held --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --match --except --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2610,13 +2631,6 @@ _dblock() {
                     ;;
                 -k)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --match)
-                    COMPREPLY=("${cur}")
-                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
-                        compopt -o nospace
-                    fi
                     return 0
                     ;;
                 --host)
@@ -2710,6 +2724,20 @@ _dblock() {
                     fi
                     return 0
                     ;;
+                --match)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --except)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2718,19 +2746,12 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__unblock)
-            opts="-k -q -v -h --match --key --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -q -v -h --key --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --match --except --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
-                --match)
-                    COMPREPLY=("${cur}")
-                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
-                        compopt -o nospace
-                    fi
-                    return 0
-                    ;;
                 --key)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -2802,6 +2823,20 @@ _dblock() {
                     fi
                     return 0
                     ;;
+                --match)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --except)
+                    COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2840,7 +2875,7 @@ _dblock_or_key() {
     fi
     case $previous in
         -k | --key) is_key=1 ;;
-        --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --kill-mode | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
+        --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --except | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --kill-mode | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
         *)
             case $command in
                 status | history | metrics | force-release | block | unblock | resolve | retire | check | renew | release)

@@ -49,7 +49,7 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Report wha
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "resolve" -d 'Say that you have dealt with a job\'s problem'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every, the default is 30s to 5m' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every or --once, or inside another run, the default is 30s to 5m' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s E -l busy-exit -d 'Exit status if the key is busy' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r -f
@@ -113,7 +113,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-most-once -d 'W
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l service -d 'The job should always be running, and is reported if it is down; implies --wait and --leftovers kill'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every, the default is 30s to 5m' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every or --once, or inside another run, the default is 30s to 5m' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s E -l busy-exit -d 'Exit status if the key is busy' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r -f
@@ -231,7 +231,6 @@ complete -c dblock -n "__fish_dblock_using_subcommand check" -s q -l quiet -d 'D
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s k -l key -d 'Key to show; may be repeated' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l match -d 'Show only keys that match; * matches any text, and ? any character' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l host -d 'Show only what HOST holds, waits for or ran last; its case and domain are optional' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has succeeded in the last D' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts to acquire a KEY gave up because it was busy' -r -f
@@ -254,6 +253,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l server-public-k
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l match -d 'Select the keys that match; * matches any text, and ? any character; may be repeated' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l except -d 'Leave out the keys that match, even if --match selects them; may be repeated' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l expired -d 'Show only expired leases'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l all -d 'List every key and next due time, even if the list does not fit on the screen'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l json -d 'Print a JSON array'
@@ -379,7 +380,6 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defau
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l wait -d 'Then wait until no job holds the keys any more; after D, exit with 75 but keep the block' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r -f
@@ -402,12 +402,13 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -l server-public-ke
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character; may be repeated' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l except -d 'Leave out the keys that match, even if --match selects them; may be repeated' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l config -d 'Read this configuration file instead of the default ones' -r -F
@@ -427,6 +428,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l server-public-
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character; may be repeated' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l except -d 'Leave out the keys that match, even if --match selects them; may be repeated' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 'Do not report a busy key or a successful check'
@@ -597,7 +600,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s q -l quiet -d 
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l command -d 'Give the message to this shell command instead: as text on standard input, and as JSON in $DBLOCK_JSON_FILE' -r
-complete -c dblock -n "__fish_dblock_using_subcommand alert" -l match -d 'Watch only keys that match; * matches any text, and ? any character' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand alert" -l match -d 'Select the keys that match; * matches any text, and ? any character; may be repeated' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand alert" -l except -d 'Leave out the keys that match, even if --match selects them; may be repeated' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l name -d 'Name of the recipient, which gets each message once; default: the command, or MAILTO, or the user' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l config -d 'Read this configuration file instead of the default ones' -r -F
@@ -622,7 +626,6 @@ complete -c dblock -n "__fish_dblock_using_subcommand alert" -l no-defaults -d '
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l reason -d 'What you have done about it, for the history' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
@@ -643,6 +646,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l server-public-
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character; may be repeated' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l except -d 'Leave out the keys that match, even if --match selects them; may be repeated' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s y -l yes -d 'With --match, do not ask for confirmation'
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l no-defaults -d 'Do not read MySQL option files'
