@@ -9,7 +9,7 @@
 //! | `work.rs` | what is a working step |
 //! | `outline.rs` | the steps of one script |
 //! | `fate.rs` | whether a status reaches the script's end, a branch that deals with it, or nothing |
-//! | `search.rs` | follows each step's status, and wraps the step if that is lost |
+//! | `search/` | follows each step's status, and wraps the step if that is lost |
 //! | `wrapper.rs` | the shell code that takes notes |
 //! | `notes.rs` | the verdict that follows from those notes |
 

@@ -1,17 +1,18 @@
-//! Follows the status of each step through a script, and through the shells that it starts. A
-//! working step whose status is lost gets a wrapper, or else is recorded as a gap.
+//! Follows the status of each step through a script, and through the shells that it starts.
+
+mod step;
 
 use std::ops::Range;
 
 use super::fate::{self, Fate, Flow, Gap};
 use super::notes::{ObservedStep, Retry};
 use super::outline::{Outline, Step};
-use super::work::{self, Kind, PREREQUISITES};
-use super::wrapper::{self, LOOP_BEGINS, StepShell};
+use super::work;
+use super::wrapper::{self, LOOP_BEGINS};
 use crate::script::dispatchers::has_dispatcher;
 use crate::script::inline_script::InlineScript;
-use crate::script::shell::{self, ShellToken, TokenKind, mentions_any, reads_status};
-use crate::script::steps::{parse_shell_call, parse_steps, without_redirections};
+use crate::script::shell::{self, ShellToken, mentions_any, reads_status};
+use crate::script::steps::{parse_shell_call, parse_steps};
 use crate::script::syntax::{
     self, AndOr, Command, CommandKind, Pipeline, Section, SectionKind, is_reserved, span_of,
 };
@@ -361,179 +362,6 @@ impl<'t> ScriptVisit<'_, '_, 't> {
             self.visit_list(&syntax::parse(section.tokens).unwrap_or_default(), place);
         }
     }
-
-    fn visit_step(&mut self, step: &Step<'t>, place: Place<'t>) {
-        let source = self.inline.text;
-        let words = without_redirections(step.tokens);
-        let is_exact = |word: &ShellToken| shell::is_constant(&source[word.span.clone()]);
-        let inner = self.search.visit_shell(&words, place.scope, &is_exact);
-        let inner = inner.map(|(at, script)| (words[at].span.clone(), shell::quoted(&script)));
-
-        let span = span_of(step.tokens);
-        let mut text = source[span.clone()].to_owned();
-        if let Some((script, new)) = &inner {
-            text.replace_range(script.start - span.start..script.end - span.start, new);
-        }
-
-        let number = self.search.steps.len();
-        let observed = self.observed_step(step, place);
-        let status_shell = self.shell_for_note_of_status(step, place);
-        let notes_redirections =
-            self.notes_redirections(step, place, &observed, status_shell.is_some());
-        if notes_redirections {
-            let texts = step.tokens.iter().map(|token| match &inner {
-                Some((script, new)) if *script == token.span => &**new,
-                _ => &source[token.span.clone()],
-            });
-            let texts: Vec<_> = texts.collect();
-            text = wrapper::with_notes_of_redirections(step.tokens, &texts, number);
-        }
-        if let Some(shell) = status_shell {
-            text = wrapper::with_note_of_status(&text, number, shell, observed.retry.is_some());
-        }
-
-        if notes_redirections || status_shell.is_some() {
-            self.search.steps.push(observed);
-        }
-        if text != source[span.clone()] {
-            self.edits.push((span, text));
-        }
-    }
-
-    fn observed_step(&self, step: &Step<'_>, place: Place<'_>) -> ObservedStep {
-        let last = step.programs.last();
-        let is_excused = |&status: &u8| {
-            let is_accepted = self.search.setting.accepted.contains(&status);
-            last.is_some_and(|program| work::is_harmless(program, status))
-                || (is_accepted && may_be_accepted(step, place, status))
-        };
-
-        ObservedStep {
-            name: step.name(),
-            excused: (0..=u8::MAX).filter(is_excused).collect(),
-            retry: place.scope.retry,
-        }
-    }
-
-    /// Returns how to wrap a step whose failure counts and would not show. If that cannot be done,
-    /// it records the gap.
-    fn shell_for_note_of_status(&mut self, step: &Step<'_>, place: Place<'_>) -> Option<StepShell> {
-        let is_prerequisite = step.is_one_of(PREREQUISITES) && place.guards_work;
-        if !self.outline.is_working(step) && !is_prerequisite {
-            return None;
-        }
-
-        let fate = if replaces_shell(step) {
-            place.flow.on_exit
-        } else {
-            place.flow.fate
-        };
-        let accepted = self.search.setting.accepted;
-        let needs_note = match fate {
-            Fate::Lost(_) | Fate::ProbablyEnd => true,
-            Fate::End => {
-                !place.is_last && accepted.iter().any(|&it| !may_be_accepted(step, place, it))
-            }
-            Fate::Fallback => {
-                self.search.gaps.push(Gap::Fallback);
-                false
-            }
-            Fate::Condition | Fate::Handled | Fate::Waived => false,
-        };
-        if !needs_note {
-            return None;
-        }
-
-        // Setting a trap resets `$?`.
-        let allows_trap = !reads_status(step.tokens);
-        let may_end_unnoticed = place.subshell.is_some() && self.has_errexit;
-        let has_own_trap = place.subshell.is_some_and(|tokens| {
-            let steps = self.outline.steps_in(tokens);
-            steps.iter().any(|step| step.is_one_of("trap"))
-        });
-        let (shell, is_certain) = if place.has_own_shell && allows_trap {
-            (StepShell::Own, true)
-        } else if may_end_unnoticed && allows_trap && !has_own_trap {
-            (StepShell::SharedWithErrexit, true)
-        } else {
-            (StepShell::Continues, !may_end_unnoticed)
-        };
-
-        let can_wrap = self.can_wrap(step, place);
-        if let Fate::Lost(gap) = fate
-            && !(can_wrap && is_certain)
-        {
-            self.search.gaps.push(gap);
-        }
-        can_wrap.then_some(shell)
-    }
-
-    /// Returns whether to tell a failed redirection from a status of the step that is no failure.
-    fn notes_redirections(
-        &self,
-        step: &Step<'_>,
-        place: Place<'_>,
-        observed: &ObservedStep,
-        notes_status: bool,
-    ) -> bool {
-        // A failed redirection gives 1, or 2 in dash.
-        let excused = if notes_status {
-            &observed.excused
-        } else {
-            self.search.setting.accepted
-        };
-        let is_ambiguous = excused.contains(&1) || excused.contains(&2);
-        let is_end = place.flow.fate == Fate::End;
-        let is_program = step.kind != Kind::Incidental || step.is_one_of("date echo printf");
-        let counts = (notes_status || is_end) && is_program && observed.retry.is_none();
-
-        // With these options, a group would fail in another way, or print to another stream. A
-        // sourced file may turn on `-e`.
-        let has_options = self.has_errexit
-            || self.inline.has_nounset_or_xtrace
-            || (self.outline).sets_option(&['u', 'x'], &["nounset", "xtrace"])
-            || (!is_end && self.outline.starts_one_of(". source"));
-        // Only bash is sure not to replace itself with a last command that has a redirection.
-        let may_replace_shell = place.is_last && !self.inline.is_bash();
-
-        is_ambiguous
-            && counts
-            && !has_options
-            && !may_replace_shell
-            && !is_reserved(&step.tokens[0], "time [[")
-            && wrapper::has_movable_redirections(step.tokens)
-            && self.can_wrap(step, place)
-    }
-
-    fn can_wrap(&self, step: &Step<'_>, place: Place<'_>) -> bool {
-        let command = step.tokens;
-        // The wrapper would stay in the job's process group, and so keep the lock for a daemon.
-        let is_daemon =
-            place.scope.is_in_background && command.iter().any(|it| it.file_name() == "setsid");
-        // In bash, `time` measures the whole pipeline.
-        let times_pipeline = place.has_own_shell
-            && is_reserved(&command[0], "time")
-            && !(self.search.setting.is_dash)(self.inline.shell);
-        // `|&` takes effect after the step's own redirections, but before them in a wrapper.
-        let reorders_redirections = self.tokens.iter().any(|it| it.is_operator_in(&["|&"]))
-            && command.iter().any(|it| it.kind == TokenKind::Redirection);
-
-        place.scope.is_observed
-            && !(replaces_shell(step) || is_daemon || times_pipeline || reorders_redirections)
-    }
-}
-
-/// Returns whether `--success-exit` applies if a step exits with this status.
-fn may_be_accepted(step: &Step<'_>, place: Place<'_>, status: u8) -> bool {
-    let has_filter = step.programs.last().is_some_and(work::is_filter);
-    let is_meant_for_filter = status == 1 && place.scope.ends_in_filter && !has_filter;
-    !step.is_one_of(PREREQUISITES) && !is_meant_for_filter
-}
-
-fn replaces_shell(step: &Step<'_>) -> bool {
-    let words = without_redirections(step.tokens);
-    let program = words.iter().find(|word| !word.is_assignment());
-    program.is_some_and(|word| word.text == "exec")
 }
 
 fn is_loop(sections: &[Section<'_>]) -> bool {
