@@ -250,7 +250,24 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 place.subshell = Some(and_or.tokens);
                 place.has_own_shell = and_or.pipelines.len() == 1;
             }
+            let first_edit = self.edits.len();
             self.visit_and_or(and_or, place);
+
+            // In `a | b &`, bash runs no EXIT trap of a wrapper, but in `{ a | b; } &` it does.
+            let is_bare_pipe = matches!(&and_or.pipelines[..], [only] if only.commands.len() > 1);
+            if and_or.is_in_background && is_bare_pipe {
+                self.enclose_if_edited(and_or.tokens, first_edit, "");
+            }
+        }
+    }
+
+    /// Puts a part into braces, after an `opening` command, if it has any edits from `first_edit` on.
+    fn enclose_if_edited(&mut self, part: &[ShellToken], first_edit: usize, opening: &str) {
+        if self.edits.len() > first_edit {
+            let Range { start, end } = span_of(part);
+            self.edits
+                .insert(first_edit, (start..start, format!("{{ {opening}")));
+            self.edits.push((end..end, "; }".to_owned()));
         }
     }
 
@@ -339,15 +356,13 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         self.visit_sections(sections, place);
 
         // Without a note, the success of a later run of the loop would pass for another try.
-        let is_repeated = is_retry && outer.scope.is_in_loop && self.edits.len() > first_edit;
+        let is_repeated = is_retry && outer.scope.is_in_loop;
         let first_step = self.outline.steps_in(tokens).first();
         let first_step_end = first_step.map_or(0, |step| span_of(step.tokens).end);
         let beginning = &tokens[..tokens.partition_point(|it| it.span.start < first_step_end)];
         if is_repeated && !reads_status(beginning) {
-            let Range { start, end } = span_of(tokens);
-            let before = format!("{{ {}; ", wrapper::note(loop_number, LOOP_BEGINS));
-            self.edits.insert(first_edit, (start..start, before));
-            self.edits.push((end..end, "; }".to_owned()));
+            let opening = wrapper::note(loop_number, LOOP_BEGINS) + "; ";
+            self.enclose_if_edited(tokens, first_edit, &opening);
         }
     }
 

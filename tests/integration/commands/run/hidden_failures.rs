@@ -138,6 +138,8 @@ fn a_hidden_failure_becomes_the_status_of_the_run() {
         "(set -e; bad; dump); dump",
         "bad; dump; exit $?",
         "bad & dump & wait",
+        "bad | gzip >archive & wait",
+        "set -e; { bad; dump; } | gzip >archive &",
         "if [ -d . ]; then bad | gzip >archive; fi",
         "case a in a) bad;; esac; date",
         "for try in 1 2; do bad && break; done; date",

@@ -130,11 +130,11 @@ impl Generator {
 
         match self.random.u8(..8) {
             0 => format!("{list}; {}", self.background(1, OnFailure::Nothing)),
-            1 => format!("{list}; {}; [ $? -le 3 ]", self.stub(OnFailure::Branch)),
+            1 => format!("{list}; {}; [ \"$?\" -le 3 ]", self.stub(OnFailure::Branch)),
             2 => {
                 let saved = self.stub(OnFailure::Branch);
                 let other = self.stub(OnFailure::Nothing);
-                format!("{list}; {saved}; r=$?; {other}; [ $r = 3 ] && r=0; exit $r")
+                format!("{list}; {saved}; r=$?; {other}; [ \"$r\" = 3 ] && r=0; exit \"$r\"")
             }
             3..6 => format!("{list}; echo $? $# $- $v $w"),
             _ => list,
@@ -191,7 +191,7 @@ impl Generator {
 
         match self.random.u8(..16) {
             0 => format!("{} || true", self.pipeline(depth, OnFailure::Ignore)),
-            1 => format!("{} || [ $? = 3 ]", self.pipeline(depth, handled)),
+            1 => format!("{} || [ \"$?\" = 3 ]", self.pipeline(depth, handled)),
             2 | 3 => {
                 let first = self.pipeline(depth, handled);
                 format!("{first} || {}", self.stub(on_failure))
