@@ -25,7 +25,8 @@ fn hosts_with_a_stale_crontab() -> String {
     let start = |day: u32, hour: u32, hosts: &[&str]| {
         for host in hosts {
             fleet.at(&format!("01-{day:02} {hour:02}:00"));
-            let entry = format!("dblock run --key report --every '0 {hour} * * *' -- true");
+            let entry =
+                format!("dblock run --key report --every '0 {hour} * * *' --prefer '' -- true");
             fleet.shell_on(host, &entry).run().code(0);
         }
     };
