@@ -23,6 +23,10 @@ pub(super) fn describe(run: &Entry) -> Option<String> {
 pub(super) fn way_to_accept(run: &Entry) -> Option<FollowUp> {
     let FailedStep { name, failure } = failed_step(run)?;
     let mut advice = format!("append '|| true' to the pipeline that has {name}");
+    // In `cd DIR || true && find -delete`, the deletion would no longer depend on the `cd`.
+    if run.claimant.command.contains("&&") {
+        advice += ", but after everything that '&&' joins to it";
+    }
     if let Failure::Exited(status) = failure
         && can_be_accepted(&name, status, &run.claimant.command)
     {

@@ -34,15 +34,15 @@ impl Moves {
         codec::update_beside_schedule(rows, MOVES_SLOT, &self, now);
     }
 
-    /// Records that `lines` are declared for a job that has the line `stored`. That need not be a
-    /// line which was declared before, because each run stores its own.
-    pub(crate) fn declare(&mut self, lines: Vec<u32>, stored: u32, now: StoreTime) {
-        for former in std::mem::take(&mut self.declared)
-            .into_iter()
-            .chain([stored])
-        {
+    /// Records that `lines` are declared for a job that has lately had the `known` ones.
+    pub(crate) fn declare(&mut self, lines: Vec<u32>, known: Vec<u32>, now: StoreTime) {
+        // A rollback only swaps two lines, which have shared their runs all along.
+        let revived = lines.iter().filter_map(|line| self.replaced_at(*line));
+        let since = revived.min().unwrap_or(now);
+
+        for former in std::mem::take(&mut self.declared).into_iter().chain(known) {
             if self.replaced_at(former).is_none() {
-                self.replaced.push((former, now));
+                self.replaced.push((former, since));
             }
         }
         self.replaced.retain(|(former, _)| !lines.contains(former));

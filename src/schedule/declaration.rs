@@ -131,7 +131,7 @@ pub(crate) fn declare(
     declarer: &Declarer,
     now: Now,
 ) {
-    let stored = ScheduleState::from_rows(rows, now).and_then(|state| state.job.calendar);
+    let stored = ScheduleState::from_rows(rows, now);
     for entry in entries {
         declare_entry(rows, key, entry, declarer, now);
     }
@@ -143,9 +143,20 @@ pub(crate) fn declare(
             .map(Calendar::line_checksum)
             .collect();
         let mut moves = Moves::read(rows);
-        moves.declare(lines, stored.line_checksum(), now.store_time());
+        moves.declare(lines, recent_lines(&stored.job), now.store_time());
         moves.write(rows, now);
     }
+}
+
+/// Returns the checksums of the stored time fields, and of those with which the job was last started.
+/// The stored ones are already the new ones if a host has run the job before the declaration.
+fn recent_lines(job: &ScheduledJob) -> Vec<u32> {
+    let stamps = job.records.due_times().iter().map(|record| record.stamp);
+    stamps
+        .filter(|stamp| !stamp.is_interval_based())
+        .map(|stamp| stamp.line)
+        .chain(job.calendar.as_ref().map(Calendar::line_checksum))
+        .collect()
 }
 
 fn declare_entry(rows: &mut Rows, key: &Key, job: &DeclaredJob, declarer: &Declarer, now: Now) {

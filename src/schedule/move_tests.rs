@@ -170,6 +170,22 @@ fn declaring_the_new_time_again_changes_nothing() {
 }
 
 #[test]
+fn declaring_the_old_time_between_the_two_starts_changes_nothing() {
+    let mut job = Invoices::moved_to(9);
+    job.next_day("6/b");
+    job.declare(&[6], 7 * HOUR);
+    assert_eq!(job.today("9/a"), "");
+}
+
+#[test]
+fn the_declaration_may_follow_the_first_run_at_the_new_time() {
+    let mut job = Invoices::moved_to(6);
+    job.next_day("9/a");
+    job.declare(&[9], 20 * HOUR);
+    assert_eq!(job.next_day("6/b 9/a"), "6/b");
+}
+
+#[test]
 fn a_host_may_be_two_moves_behind() {
     let mut job = Invoices::moved_to(8);
     job.next_day("8/a");

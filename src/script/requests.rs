@@ -26,14 +26,23 @@ pub(crate) fn transfers_file(request: &ShellStep) -> bool {
     };
 
     let has = |options| values_of_option(request, options).next().is_some();
-    let saves_by_default = program == "wget" && !has("--spider -O --output-document");
     has(implies_file)
         || values_of_option(request, takes_file).any(is_file)
-        || (saves_by_default && request.arguments().any(names_file))
+        || (saves_by_default(request) && request.arguments().any(names_file))
         || values_of_option(request, DATA_OPTIONS).any(|data| data.starts_with('@'))
         || values_of_option(request, "--data-urlencode").any(urlencode_reads_file)
         || request.arguments().any(is_file_reference)
         || arguments_except_url(request).any(has_file_substitution)
+}
+
+/// Returns whether wget saves its answer, and only the shell knows from which URL.
+pub(crate) fn may_download(request: &ShellStep) -> bool {
+    saves_by_default(request) && !request.arguments().any(is_url)
+}
+
+fn saves_by_default(request: &ShellStep) -> bool {
+    let mut other_outputs = values_of_option(request, "--spider -O --output-document");
+    request.program() == "wget" && other_outputs.next().is_none()
 }
 
 /// Returns whether a value of `--data-urlencode` reads a file: `NAME@FILE` does, `NAME=TEXT` does

@@ -345,7 +345,7 @@ fn claim_from(args: &RunOptions, ttl: Ttl, kill_after: Duration) -> Claim {
 }
 
 fn plan_from(args: &RunOptions, ttl: Ttl) -> RunPlan {
-    let line = Timeline::new_or_default(ttl, args.kill_after);
+    let line = Timeline::new_or_default(ttl, args.kill_after.or(short_time_to_stop(args, ttl)));
     RunPlan {
         lease: LeasePlan {
             timeline: line,
@@ -367,6 +367,15 @@ fn plan_from(args: &RunOptions, ttl: Ttl) -> RunPlan {
             LeftoversArg::Leave => Leftovers::Leave,
         },
     }
+}
+
+/// The longer default TTL of a nested run or of `--once` must not lengthen its time to stop. After 10 s,
+/// an enclosing run or `docker stop` would kill this dblock before it has released its lock.
+fn short_time_to_stop(args: &RunOptions, ttl: Ttl) -> Option<Duration> {
+    if !args.has_derived_ttl || args.every.is_some() {
+        return None;
+    }
+    Some(ttl.get().min(Ttl::DEFAULT) / 4)
 }
 
 fn epilogue_from(args: &RunOptions, settings: Option<&config::Settings>) -> Epilogue {

@@ -99,6 +99,7 @@ pub(crate) struct Supervisor {
     standbys_wait_until: Option<Tick>,
     /// How often the success of such a job could not be recorded.
     failures_to_record: u32,
+    is_enclosing_lease_at_risk: bool,
 }
 
 impl Supervisor {
@@ -121,6 +122,7 @@ impl Supervisor {
             signal_for_the_rest: None,
             standbys_wait_until: None,
             failures_to_record: 0,
+            is_enclosing_lease_at_risk: false,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
@@ -129,6 +131,11 @@ impl Supervisor {
     /// Makes the run try to record a success until then, even after its lease has expired.
     pub(crate) fn set_standby_deadline(&mut self, deadline: Option<Tick>) {
         self.standbys_wait_until = deadline;
+    }
+
+    /// Notes whether a run that encloses this one has failed to renew its lease.
+    pub(crate) fn set_enclosing_lease_at_risk(&mut self, is_at_risk: bool) {
+        self.is_enclosing_lease_at_risk = is_at_risk;
     }
 
     /// Returns the outcome, while the lease is being released.
@@ -395,8 +402,13 @@ impl Supervisor {
         }
     }
 
-    /// Tells the user, once, why dblock has not exited after the success of a scheduled job.
+    /// Gives the release up, or tells the user, once, why dblock has not exited after the success of a scheduled job.
     fn on_failed_release(&mut self, error: String, now: Tick, actions: &mut Vec<Action>) {
+        // The enclosing job has to end while it has its lease, or its success would not count.
+        if self.is_enclosing_lease_at_risk && !self.plan.runs_once {
+            self.lease.give_up_release(now);
+        }
+
         let Some(deadline) = self.deadline_to_record_success() else {
             return;
         };

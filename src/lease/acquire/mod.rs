@@ -32,6 +32,7 @@ use self::parts::{
 };
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Grant, Holder, Owner, Request};
+use crate::schedule::ScheduledStart;
 use crate::store::{Acquired, End, Place, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -392,7 +393,7 @@ impl Acquisition {
 
         let standby_limit = self
             .scheduled_start()
-            .map(|start| start.standby_limit(self.wanted.ttl.get()));
+            .map(ScheduledStart::limit_of_all_standbys);
         Step::Granted(Granted {
             grant,
             ttl: self.wanted.ttl,

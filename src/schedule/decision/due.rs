@@ -417,6 +417,12 @@ impl ScheduledStart {
         self.cap_to_latest_start(until_takeover.min(before_next_start))
     }
 
+    /// Returns how long any host may be ready to run the job for this due time. One that starts late
+    /// stands by for longer than this one would.
+    pub(crate) fn limit_of_all_standbys(&self) -> Duration {
+        self.cap_to_latest_start(self.time_to_next_due())
+    }
+
     /// Returns the time after which a run under another line counts for this invocation's due time.
     pub(in crate::schedule) fn earliest_run_that_counts(&self) -> HostTime {
         let half_period = self.due_at.since(self.previous) / 2;

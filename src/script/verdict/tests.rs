@@ -59,6 +59,7 @@ fn some_steps_are_no_work() {
         rm x; date                                      => rm
         curl u >/dev/null; a                            =>
         curl u >x; curl u | b; curl -T x u; a           => curl curl b curl
+        wget -q $URL; wget http://h/ping; a             => wget
         curl u; date                                    => curl
         a | head; b | grep -m1 x; c | grep -iq x; date  => head";
     assert_observed("sh", &[], table);

@@ -2,7 +2,7 @@
 
 use nix::libc::SIGPIPE;
 
-use crate::script::requests::{is_file, transfers_file, values_of_option};
+use crate::script::requests::{is_file, may_download, transfers_file, values_of_option};
 use crate::script::shell::ShellToken;
 use crate::script::steps::{ShellStep, is_among, parse_shell_call, parse_steps};
 use crate::script::words::{BUILT_IN, FILTERS, MESSENGERS, TESTS};
@@ -74,11 +74,15 @@ fn kind_of_step(step: &ShellStep, may_keep_output: bool) -> Kind {
         Kind::Message
     } else if step.is_one_of(OTHER_TIDYING) || deletes(step) {
         Kind::Tidying
-    } else if step.is_one_of("curl wget") && !transfers_file(step) && !may_keep_output {
+    } else if is_ping(step) && !may_keep_output {
         Kind::Ping
     } else {
         Kind::Work
     }
+}
+
+fn is_ping(step: &ShellStep) -> bool {
+    step.is_one_of("curl wget") && !transfers_file(step) && !may_download(step)
 }
 
 pub(super) fn is_filter(step: &ShellStep) -> bool {

@@ -125,7 +125,7 @@ fn a_command_that_was_not_recorded_exactly_is_not_offered() {
             &store,
             "status k",
             77,
-            "do now    run its crontab line by hand\n",
+            "do now    run its crontab line with --trigger manual\n",
         );
         assert!(!card.contains("dblock run"), "{card}");
     }

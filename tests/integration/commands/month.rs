@@ -106,10 +106,10 @@ impl Month<'_> {
         run
     }
 
+    /// One after another, so that the later hosts find the job done and need not wait for their turn.
     fn start_on_all_hosts(&self, line: &str, job: &str) {
-        let starts = Vec::from_iter(self.hosts.iter().map(|host| self.start_on(host, line, job)));
-        for start in starts {
-            start.wait().code(0).quiet();
+        for host in &self.hosts {
+            self.start_on(host, line, job).wait().code(0).quiet();
         }
     }
 

@@ -139,7 +139,7 @@ fn no_rerun_is_suggested_with_more_than_eight_variables_or_an_old_release_in_its
     let old_release = [("PATH", "/srv/releases/20270101120000/bin:/usr/bin")];
     for variables in [&variables[..], &old_release] {
         let step = Job::failed_with(variables).suggestion();
-        assert_eq!(step, "run its crontab line by hand");
+        assert_eq!(step, "run its crontab line with --trigger manual");
     }
 }
 

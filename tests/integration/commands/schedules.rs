@@ -138,7 +138,8 @@ fn statuses_and_tries_limit_the_runs(fleet: &Fleet) {
     for time in ["01-05 02:00", "01-06 02:00"] {
         assert_eq!(night(time, &tries), [1, 1, 75, 75]);
     }
-    assert_eq!(fleet.typed(&tries), "ran", "a person may always try");
+    let manual = format!("{tries} --trigger manual");
+    assert_eq!(fleet.typed(&manual), "ran", "a person may always try");
     let accepted = format!("{NIGHTLY} --success-exit 1,24 --on-failure 'echo no >&2'");
     assert_eq!(night("01-07 02:00", &accepted), [0, 0, 0, 1]);
 }
@@ -337,7 +338,7 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
     assert!(fleet.at("01-12 02:00").runs("--every 1d"));
     let printed = fleet.at("01-12 09:00").typed("--every 1d");
     assert!(
-        printed.contains("again at Wed 02:00 CET (but will run if started after 20:00 CET)"),
+        printed.contains("again at Wed 02:00 CET (but will run if started after 15:12 CET)"),
         "{printed}"
     );
 

@@ -87,7 +87,7 @@ fn another_command_neither_repeats_nor_replaces_an_interval_job(fleet: &Fleet) {
             .code(status);
         assert!(!fleet.runs("--every 1h"));
     }
-    assert!(!fleet.at("01-04 10:40").runs("--every 1h"));
+    assert!(!fleet.at("01-04 10:32").runs("--every 1h"));
 
     let other = fleet
         .at("01-04 10:55")

@@ -118,7 +118,7 @@ fn suggestion_runs_a_script_again_unless_its_newline_was_lost() {
     store.shell(&rerun).run().code(0).stdout("it's  done\n");
     assert_eq!(
         step("two-lines", "true\nfalse"),
-        "run its crontab line by hand"
+        "run its crontab line with --trigger manual"
     );
 }
 
@@ -250,7 +250,8 @@ fn no_command_is_suggested_that_would_run_an_old_release_again() {
 
         let card = store.dblock().args(["status", key]).run();
         assert!(
-            card.text().contains("run its crontab line by hand"),
+            card.text()
+                .contains("run its crontab line with --trigger manual"),
             "{card:?}"
         );
         assert!(!card.text().contains("dblock run"), "{card:?}");
@@ -279,5 +280,8 @@ fn no_command_is_suggested_that_would_make_up_for_another_due_time() {
 
     let card = call_at(40, "dblock status k");
     assert!(card.text().contains("'0 5 * * *'"), "{card:?}");
-    assert!(card.text().contains("crontab line by hand"), "{card:?}");
+    assert!(
+        card.text().contains("crontab line with --trigger manual"),
+        "{card:?}"
+    );
 }

@@ -25,6 +25,7 @@ on_one_store!(
     the_command_under_the_lease_is_stopped_with_the_job,
     the_default_ttl_is_half_of_the_enclosing_runs,
     a_run_that_is_over_does_not_change_the_default_ttl,
+    timing_an_inner_run_releases_its_lock_before_the_outer_one_kills_it,
 );
 
 /// A run whose job may call dblock on the same store.
@@ -66,6 +67,16 @@ fn a_run_that_is_over_does_not_change_the_default_ttl(store: &TestStore) {
         let script = format!(". '{}'; exec {run}", file.display());
         store.shell(&script).run().code(0).stdout(millis);
     }
+}
+
+fn timing_an_inner_run_releases_its_lock_before_the_outer_one_kills_it(store: &TestStore) {
+    let stubborn = "exec dblock run -k inner -- sh -c 'trap \"\" TERM; echo $$; exec sleep 60'";
+    let mut run = outer(store, "k", &["--ttl", "5m"], stubborn).start();
+    run.job();
+
+    run.signal(SIGTERM);
+    run.wait().fails();
+    store.assert_free("inner");
 }
 
 fn a_nested_run_of_the_same_key_is_busy_at_once(store: &TestStore) {

@@ -251,15 +251,15 @@ fn a_deployment_pauses_the_scheduled_jobs_but_not_its_inner_locks() {
     site.shell(deploy).run().code(0).stdout("0\n");
 
     let jobs =
-        "for key in 'nightly report' dunning; do dblock run --every 1d --key \"$key\" true; done
-        dblock block dunning --for 7d";
+        "for key in 'nightly report' dunning mailing; do dblock run --every 1d --key \"$key\" true; done
+        dblock block dunning --for 1h; dblock block --match mailing --for 7d";
     site.shell(jobs).run().code(0);
     for status in [0, 3] {
         site.shell(&format!("STATUS={status} {deploy}"))
             .run()
             .code(status)
             .stdout("75\n");
-        assert_eq!(blocked_keys(&site), "dunning\n");
+        assert_eq!(blocked_keys(&site), "dunning\nmailing\n");
     }
 
     // CI has the store in variables, which a job gets only with --pass-credentials.
@@ -299,6 +299,30 @@ fn a_deployment_that_is_cancelled_while_it_waits_lifts_its_blocks() {
 }
 
 #[test]
+fn a_deployment_that_is_cancelled_keeps_its_blocks_until_it_has_stopped() {
+    let roll_back = "sleep 1; dblock run --key report -- true; echo $? >>/run/shared/log; exit 1";
+    let steps = format!("trap '{roll_back}' TERM; echo deploying >&2; sleep 600 & wait");
+    let Some((site, deploy)) = site_that_deploys(&steps) else {
+        return;
+    };
+    site.shell("dblock run --every 1d --key report true")
+        .run()
+        .code(0);
+
+    let deployment = site.shell(&format!("echo $$ >pid; exec {deploy}")).start();
+    wait::until("the deployment", || {
+        wait::check(
+            deployment.facts().contains("deploying\n"),
+            deployment.facts(),
+        )
+    });
+    site.shell("kill $(cat pid)").run().code(0);
+    deployment.wait().fails();
+    assert_eq!(site.take_log(), "deploy.sh\n75\n");
+    assert_eq!(blocked_keys(&site), "");
+}
+
+#[test]
 fn a_deployment_stops_if_it_cannot_list_the_jobs() {
     let Some((site, deploy)) = site_that_deploys("") else {
         return;
@@ -327,13 +351,18 @@ fn a_holiday_is_skipped_by_the_date_in_the_zone_of_the_schedule() {
 
     // Without the list, nobody knows whether the job may run.
     site.at("04 16:00", entry).code(1);
-    site.host.write("/etc/holidays", "2027-01-01\n2027-01-06\n");
+    let holidays = "2027-01-01\n#2027-01-05\n2027-01-06 # not 2027-01-07\n";
+    site.host.write("/etc/holidays", holidays);
     for (day, log) in [("05", "export.sh\n"), ("06", ""), ("07", "export.sh\n")] {
         site.at(&format!("{day} 16:00"), entry).code(0).quiet();
         assert_eq!(site.take_log(), log, "{day}");
         site.at(&format!("{day} 20:00"), "dblock status --check")
             .code(0);
     }
+
+    let by_hand = entry.replace("--every '0 16 * * 1-5'", "");
+    site.at("07 21:00", &by_hand).code(0);
+    assert_eq!(site.take_log(), "export.sh\n");
 
     // At 16:00 in Hawaii, this host's date is already the next day's.
     let hawaii = entry

@@ -17,6 +17,7 @@ use super::variables::job_variables;
 use crate::config::Settings;
 use crate::job::guard::Report;
 use crate::job::lease_file::LeaseFacts;
+use crate::job::lease_file::LeaseReading;
 use crate::job::nesting::{self, OuterLease};
 use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
@@ -192,6 +193,10 @@ impl<'a> Runner<'a> {
             } else {
                 Vec::new()
             };
+
+            if machine.outcome().is_some() {
+                machine.set_enclosing_lease_at_risk(self.setup.outers.iter().any(is_at_risk));
+            }
 
             // Read the clock before the guard's reports. If dblock is suspended after this line,
             // the supervisor must get the reports from that pause before it sees the later time.
@@ -471,4 +476,10 @@ fn was_ended_by_sigterm(ended: Ended) -> bool {
         Ended::Signaled(signal) => signal == number,
         Ended::Exited(status) => i32::from(status) == 128 + number,
     }
+}
+
+/// Returns whether an enclosing lease has less than half of its TTL left, so its renewal has failed.
+fn is_at_risk(outer: &OuterLease) -> bool {
+    let reading = outer.place.as_ref().map(|place| place.read(&outer.owner));
+    matches!(reading, Some(LeaseReading::Held(facts, left)) if left < facts.ttl / 2)
 }

@@ -236,6 +236,17 @@ fn a_scheduled_success_is_retried_while_the_standbys_wait_and_says_so_once() {
 }
 
 #[test]
+fn a_nested_run_gives_up_its_release_if_the_enclosing_lease_is_at_risk() {
+    for (is_at_risk, ends_at) in [(false, 8200), (true, 1000)] {
+        let mut machine = ended_with_standbys(1);
+        machine.plan.runs_once = false;
+        machine.set_enclosing_lease_at_risk(is_at_risk);
+        let (end, _) = fail_releases(&mut machine, &unavailable(), at(700_000));
+        assert_eq!(end, at(ends_at));
+    }
+}
+
+#[test]
 fn a_refused_login_is_retried_for_a_minute_although_the_lease_has_expired() {
     let refusal = StoreError::Denied("1045".into());
     let (end, _) = fail_releases(&mut ended_with_standbys(0), &refusal, at(700_000));

@@ -147,7 +147,7 @@ fn no_rerun_is_suggested_that_would_test_the_date_again() {
 
     assert_eq!(
         site.next_step("02-01 09:00"),
-        "run its crontab line by hand, leaving out the date test"
+        "run its crontab line with --trigger manual, leaving out the date test"
     );
 }
 

@@ -170,7 +170,10 @@ fn revocation_is_recorded_with_its_reason(store: &TestStore) {
     };
     for now in [false, true] {
         let key = if now { "now" } else { "later" };
-        let run = store.run(key).args(["--ttl", "3s"]);
+        // The holder must not notice the removal before the test has read the first entry.
+        let run = store
+            .run(key)
+            .args(["--ttl", if now { "20s" } else { "3s" }]);
         let run = run.hold("exec sleep 60");
         let force = if now {
             force(key).arg("--now")

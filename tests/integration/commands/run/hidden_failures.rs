@@ -306,6 +306,21 @@ fn a_job_that_runs_once_is_repeated_after_a_failed_step() {
 }
 
 #[test]
+fn the_advice_for_a_step_before_and_keeps_the_next_step_from_running() {
+    let host = Host::new();
+    let line = format!("dblock run --key $K {NIGHTLY} -- sh -c \"$SCRIPT\"");
+    host.start(&line, "bad && echo deleted; date").code(3);
+
+    let status = host.0.at("01-05 04:00").dblock("status $K");
+    let text = Vec::from_iter(status.text().split_whitespace()).join(" ");
+    assert!(text.contains("after everything that '&&' joins"), "{text}");
+
+    host.0.at("01-06 02:00");
+    let output = host.start(&line, "bad && echo deleted || true; date");
+    assert!(!output.code(0).text().contains("deleted"));
+}
+
+#[test]
 fn the_alert_and_the_status_name_the_step_and_their_advice_accepts_it() {
     let host = Host::new();
     let line = |options| format!("dblock run --key $K {NIGHTLY} {options} -- sh -c \"$SCRIPT\"");
