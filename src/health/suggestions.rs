@@ -88,13 +88,21 @@ fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
     Some(advice.to_owned())
 }
 
-/// Returns the warning that a rerun would start later than the job's `--wait` allows, if it would.
+/// Returns the warning that a rerun ignores the job's `--wait`. An alert may be read hours after it was sent.
 fn warning_of_deadline(facts: Facts<'_>) -> Option<String> {
-    let deadline = facts.schedule?.job.passed_deadline()?;
-    Some(format!(
-        "this overrides the --wait deadline of {}",
-        facts.format_time(deadline)
-    ))
+    let deadline = facts.format_time(facts.schedule?.job.start_deadline()?);
+    Some(if is_past_deadline(facts) {
+        format!("this overrides the --wait deadline of {deadline}")
+    } else {
+        format!("after {deadline}, this overrides the job's --wait deadline")
+    })
+}
+
+fn is_past_deadline(facts: Facts<'_>) -> bool {
+    facts.schedule.is_some_and(|state| {
+        let deadline = state.job.start_deadline();
+        deadline.is_some_and(|deadline| deadline < state.job.now)
+    })
 }
 
 /// Returns the advice to copy the job's command from the crontab, followed by `how`.
@@ -225,10 +233,8 @@ impl<'a> Rerun<'a> {
         }
 
         let command = self.who.and_then(|who| rerun_command(facts, who, false));
-        let deadline = warning_of_deadline(facts);
-        let is_past_deadline = deadline.is_some();
         let mut remarks = vec![self.circumstances.join(", ")];
-        remarks.extend(deadline);
+        remarks.extend(warning_of_deadline(facts));
         if facts.schedule.is_some() {
             remarks.extend(advice_before_first_run(facts));
             remarks.extend(match command {
@@ -244,13 +250,13 @@ impl<'a> Rerun<'a> {
         let step = match (command, facts.schedule) {
             (Some(command), _) => NextStep::Command(command),
             // That option would lift the protection of `--at-most-once`.
-            (None, Some(_)) if facts.uses_at_most_once() && !is_past_deadline => {
+            (None, Some(_)) if facts.uses_at_most_once() && !is_past_deadline(facts) => {
                 NextStep::Sentence(run_crontab_line(facts, "by hand"))
             }
             (None, Some(_)) => NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
             (None, None) => NextStep::Sentence("start the job again".to_owned()),
         };
-        if is_past_deadline {
+        if is_past_deadline(facts) {
             let rerun = FollowUp::new("if so", "if so", step).with_effect(&effect);
             return Diagnosis::new(
                 kind,

@@ -10,7 +10,7 @@ use super::codec;
 use super::journal::keep_last;
 use crate::lock::rules::Rows;
 use crate::lock::{MOVES_SLOT, Now};
-use crate::system::moment::StoreTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// The most entries in each list of [`Moves`].
 const LINES_MAX: usize = 8;
@@ -23,6 +23,9 @@ pub(crate) struct Moves {
     pub(super) declared: Vec<u32>,
     /// Each former line and when it was replaced, the oldest first.
     pub(super) replaced: Vec<(u32, StoreTime)>,
+    /// The due time of the last run whose host has declared other times since, and so lacks that run's line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) updated: Option<HostTime>,
 }
 
 impl Moves {
@@ -53,6 +56,15 @@ impl Moves {
             self.declared = lines;
             keep_last(&mut self.declared, LINES_MAX);
         }
+    }
+
+    /// Notes that the host of the run for `due` no longer has that run's line.
+    pub(crate) fn note_updated_host(&mut self, due: HostTime) {
+        self.updated = Some(due);
+    }
+
+    pub(crate) fn was_host_updated_after(&self, due: HostTime) -> bool {
+        self.updated == Some(due)
     }
 
     /// Returns since when two different lines have shared their runs, if they do.

@@ -143,6 +143,12 @@ pub(crate) fn declare(
             .map(Calendar::line_checksum)
             .collect();
         let mut moves = Moves::read(rows);
+        if let Some(run) = stored.job.records.at_most_once_runs().last()
+            && run.host == identity::short_host(&declarer.host)
+            && !lines.contains(&run.stamp.line)
+        {
+            moves.note_updated_host(run.stamp.at);
+        }
         moves.declare(lines, recent_lines(&stored.job), now.store_time());
         moves.write(rows, now);
     }

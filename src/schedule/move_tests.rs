@@ -186,6 +186,15 @@ fn the_declaration_may_follow_the_first_run_at_the_new_time() {
 }
 
 #[test]
+fn a_host_that_is_updated_after_its_run_at_the_old_time_does_not_run_the_job_again() {
+    let mut job = Invoices::moved_to(14);
+    job.next_day("6/a");
+    job.declare(&[14], 9 * HOUR);
+    assert_eq!(job.today("14/b 14/a"), "");
+    assert_eq!(job.next_day("14/a 14/b"), "14/a");
+}
+
+#[test]
 fn a_host_may_be_two_moves_behind() {
     let mut job = Invoices::moved_to(8);
     job.next_day("8/a");

@@ -704,8 +704,9 @@ fn moves_of_a_job() {
     let moves = Moves {
         declared: vec![NIGHTLY],
         replaced: vec![(EVERY_TEN_MINUTES, time(7))],
+        updated: Some(time(9)),
     };
-    let json = r#"{"declared":[1505276350],"replaced":[[4026929240,7]]}"#;
+    let json = r#"{"declared":[1505276350],"replaced":[[4026929240,7]],"updated":9}"#;
     assert_record(59992, json, &moves, Moves::read, Moves::write);
 }
 

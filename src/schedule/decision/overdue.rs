@@ -196,11 +196,10 @@ impl ScheduledJob {
         due + latest_start.min(self.period(due) / 2)
     }
 
-    /// Returns until when `--wait` allowed the run for the latest due time to begin, if that has passed.
-    pub(crate) fn passed_deadline(&self) -> Option<StoreTime> {
+    /// Returns until when `--wait` allows the run for the latest due time to begin.
+    pub(crate) fn start_deadline(&self) -> Option<StoreTime> {
         let wait = self.records.wait_limit()?;
-        let deadline = self.calendar.as_ref()?.last_at_or_before(self.now) + wait;
-        (deadline < self.now).then_some(deadline)
+        Some(self.calendar.as_ref()?.last_at_or_before(self.now) + wait)
     }
 
     /// Returns whether a host should have started the job again since `moment`.

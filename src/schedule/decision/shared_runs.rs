@@ -16,8 +16,7 @@ pub(in crate::schedule) struct SharedRun {
 }
 
 impl ScheduledJob {
-    /// Returns the run that another host has begun for this invocation's due time, under the other line.
-    /// One host that has both lines means to run the job twice.
+    /// Returns the run that has begun for this invocation's due time, under the other line.
     pub(in crate::schedule) fn shared_run(&self, start: &ScheduledStart) -> Option<SharedRun> {
         let own = start.stamp();
         let recorded = self
@@ -31,9 +30,14 @@ impl ScheduledJob {
         // The old line may lack the option.
         let last = self.last_begun_run().filter(|_| start.policy.at_most_once);
 
+        // One host that has both lines means to run the job twice.
+        let has_both_lines = |run: &SharedRun| {
+            run.host == start.host() && !self.moves.was_host_updated_after(run.stamp.at)
+        };
+
         recorded
             .chain(last)
-            .rfind(|run| run.host != start.host() && self.is_shared_with(run.stamp, own))
+            .rfind(|run| !has_both_lines(run) && self.is_shared_with(run.stamp, own))
     }
 
     /// Like [`Self::shared_run`], if that run has succeeded.

@@ -94,7 +94,8 @@ fn a_rerun_after_the_deadline_says_that_it_overrides_it() {
 
     let card_at = |time| fleet.at(time).dblock("status $K").text().to_owned();
     let early = card_at("01-04 04:00");
-    assert!(!early.contains("deadline"), "{early}");
+    assert!(!early.contains("decide whether"), "{early}");
+    assert!(early.contains("after 05:00 CET, this overrides"), "{early}");
     let late = card_at("01-04 09:00");
     assert!(late.contains("do now    decide whether"), "{late}");
     assert!(late.contains("overrides the --wait deadline of"), "{late}");
