@@ -36,9 +36,7 @@ pub(super) fn updates_for(
 
     let mut host_notices = hosts::notices_by_key(overview, recipient, known, now);
     let mut updates = Vec::new();
-    // Version 0.2.11 reports a test lease that doctor has left behind, and would do so again after
-    // each recovery from this host.
-    keys.retain(|key| is_job_key(key) && !key.is_for_trial());
+    keys.retain(|key| is_job_key(key));
     for key in keys {
         let facts = overview.facts(key);
         let stored = known.get(key).cloned().unwrap_or_default();

@@ -183,7 +183,6 @@ mod beside_d75dfe04 {
         state::an_old_host_keeps_the_record_of_a_move,
         state::a_retired_job_stays_recovered,
         state::a_resolved_job_stays_recovered,
-        state::a_leftover_test_lease_causes_no_exchange_of_alerts,
         state::an_older_host_takes_over_after_a_shutdown,
         state::cancelled_runs_cause_no_contradictions,
         state::a_flapping_job_causes_no_contradictions,

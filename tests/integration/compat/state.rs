@@ -1,14 +1,13 @@
 //! The state that hosts share from 0.2.1 on: marks, the journal and the ledger of alerts.
 
 use jiff::Timestamp;
-use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+use nix::sys::signal::Signal::SIGTERM;
 
 use super::hosts::{Host, Pairing, Store};
 use super::stored::hand_over;
 use crate::support::dblock::Output;
 use crate::support::fleet::due_half_a_day_ago;
 use crate::support::host_names::{may_name_hosts, on_host};
-use crate::support::wait;
 
 const SYNC: &str = "0 2 * * * /srv/shop/bin/sync\n";
 const REPORT: &str = "0 3 * * * /srv/shop/bin/report\n";
@@ -148,26 +147,6 @@ pub(super) fn a_resolved_job_stays_recovered(pairing: Pairing) {
             host.ok("status --check k");
         }
         old.shell(&format!("dblock {line} false")).run().code(0);
-    });
-}
-
-/// The earlier version reports it. If this one answered with a recovery, that would never end.
-pub(super) fn a_leftover_test_lease_causes_no_exchange_of_alerts(pairing: Pairing) {
-    pairing.old_then_new(|old, new| {
-        let key = format!("dblock-doctor-{}", uuid::Uuid::new_v4());
-        let holder = old
-            .call(&format!("run -k {key} -t 2s"))
-            .hold("exec sleep 60");
-        holder.signal(SIGKILL);
-        holder.wait();
-        wait::until("the earlier version to report the lease", || {
-            let message = alert_on(old);
-            wait::check(message.text().contains(&key), message.text().to_owned())
-        });
-
-        for host in [new, old, new, old] {
-            alert_on(host).stdout("").quiet();
-        }
     });
 }
 

@@ -58,12 +58,13 @@ on() {
     case $? in 64 | 78) finish && exit ;; esac
 }
 
-# One start of the key k by cron. PROGRAM=$RELEASE is a host that has not been upgraded.
+# One start of the key k by cron. PROGRAM=$RELEASE is a host that has not been upgraded. The cases
+# decide which host comes first, so none waits for another.
 # Usage: cron HOST EVERY [OPTION...] -- COMMAND...
 cron() {
     local line lines=0
     : >"$LOG/output"
-    on "$1" "${PROGRAM:-dblock}" run -k k --every "${@:2}"
+    on "$1" "${PROGRAM:-dblock}" run -k k --prefer '' --every "${@:2}"
     while read -r line; do
         if [[ ${SUSPICIONS:-0} -gt 0 && $line == *'may be two jobs'* ]]; then
             SUSPICIONS=$((SUSPICIONS - 1))
