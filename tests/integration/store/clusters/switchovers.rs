@@ -145,17 +145,17 @@ fn an_administrator_gets_no_lock_on_a_lone_read_only_server() {
 }
 
 #[test]
-fn slow_the_read_between_renewals_stays_on_a_server_that_has_become_read_only() {
+fn slow_a_server_that_has_become_read_only_brings_the_renewal_forward() {
     let server = Server::start_with(&[]);
     let store = TestStore::on(&server);
     let url = Account::Administrator.url(store.database(), &server.host());
     let run = store.run("k").env("DBLOCK_URL", &url).args(["--ttl", "5m"]);
-    let holder = run.hold("exec sleep 200");
+    // A failed early renewal is no warning.
+    let holder = run.arg("--verbose").hold("exec sleep 200");
     server.execute("SET GLOBAL read_only = 1");
     // The first renewal would come after 90 s at the earliest.
     let release = store.shell("dblock force-release k --yes");
     let release = release.env("DBLOCK_URL", &url).start();
-    // Having read the revocation, the holder checks it with a renewal, which is refused for now.
     wait::within(Duration::from_secs(15), "an early renewal", || {
         let facts = holder.facts();
         wait::check(facts.contains("is read-only"), facts)

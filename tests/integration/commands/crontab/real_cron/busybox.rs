@@ -102,10 +102,12 @@ fn slow_a_start_by_crond_is_scheduled_although_it_has_a_terminal() {
         site.await_text("runs", "end");
         assert_eq!(count_runs(), 1, "{daemon}");
 
-        // A person in another terminal may still try again.
-        site.write("by-hand", start);
-        site.run("script -qec 'sh by-hand' /dev/null").code(1);
-        assert_eq!(count_runs(), 2, "{daemon}");
+        // A manual start would not have added its host to the job's.
+        let metrics = site.run("dblock metrics").code(0);
+        let has_host = metrics
+            .text()
+            .contains("dblock_key_hosts{key=\"report\"} 1");
+        assert!(has_host, "{daemon}: {}", metrics.text());
     }
 }
 
