@@ -39,10 +39,10 @@ stop_clock() {
     [ -z "$input" ] || exec {input}>&-
 }
 
-# Steps the clock to a second or two after a moment in UTC. Usage: at DAY HH:MM
+# Steps the clock to a second or two after a moment in UTC. Usage: at DAY HH:MM [SECONDS]
 at() {
     [ -v FALSE_CLOCK ] || start_clock
-    local moment=$((FIRST_DAY + ($1 - 1) * 86400 + 10#${2%:*} * 3600 + 10#${2#*:} * 60))
+    local moment=$((FIRST_DAY + ($1 - 1) * 86400 + 10#${2%:*} * 3600 + 10#${2#*:} * 60 + ${3:-0}))
     printf '%+d\n' $((moment + 1 - EPOCHSECONDS)) >"$LOG/offset"
     export MOMENT="day $1 $2"
 }
@@ -90,7 +90,9 @@ alert() {
 # difference until it reports something. Usage: look DAY HH:MM
 look() {
     local line
-    at "$@"
+    # A grace often ends on the minute, a second or two late like the start that it counts from.
+    # Looking just then would make the answer depend on the machine's speed.
+    at "$1" "$2" 30
     # Not recorded as a call, because the aspect "status" is for the starts.
     timeout 10 "${FALSE_CLOCK[@]}" dblock status --check >/dev/null 2>&1
     echo "$MOMENT: $?" >>"$LOG/check"
