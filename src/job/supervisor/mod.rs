@@ -11,16 +11,17 @@
 //! - Nothing is sent to the job after that.
 //! - It finishes exactly once.
 
+mod release;
 mod vocabulary;
 
 use std::time::Duration;
 
+use self::release::FAILURES_BEFORE_NOTE;
 pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Note, RunPlan, Survivors};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
 use crate::lease::call::Reply;
-use crate::lease::hold::{HeldLease, ReleaseReason, Renewal, StoreRequest};
-use crate::store::End;
+use crate::lease::hold::{HeldLease, Renewal, StoreRequest};
 use crate::system::clock::Tick;
 use crate::system::processes::{Ended, Scope};
 use crate::system::signals::Sig;
@@ -58,8 +59,6 @@ const A_DAY: Duration = Duration::from_secs(86_400);
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after the job's first process exits to report leftovers that still hold the lock.
 const REPORT_LEFTOVERS_AFTER: Duration = Duration::from_secs(5);
-/// How many attempts to record a success fail before the user is told that dblock keeps trying.
-const FAILURES_BEFORE_NOTE: u32 = 2;
 
 #[derive(Clone, Debug, Hash)]
 enum RunPhase {
@@ -402,23 +401,6 @@ impl Supervisor {
         }
     }
 
-    /// Gives the release up, or tells the user, once, why dblock has not exited after the success of a scheduled job.
-    fn on_failed_release(&mut self, error: String, now: Tick, actions: &mut Vec<Action>) {
-        // The enclosing job has to end while it has its lease, or its success would not count.
-        if self.is_enclosing_lease_at_risk && !self.plan.runs_once {
-            self.lease.give_up_release(now);
-        }
-
-        let Some(deadline) = self.deadline_to_record_success() else {
-            return;
-        };
-
-        self.failures_to_record = self.failures_to_record.saturating_add(1);
-        if self.failures_to_record == FAILURES_BEFORE_NOTE && !self.lease.is_over() {
-            actions.push(Action::Say(Note::StillRecording(error, deadline - now)));
-        }
-    }
-
     /// A job without a guard must not continue.
     fn on_guard_died(&mut self, now: Tick, actions: &mut Vec<Action>) {
         // A job that is already being killed keeps the known reason: dblock itself
@@ -506,57 +488,6 @@ impl Supervisor {
             (Some(StopReason::Timeout), Some(ended)) => Outcome::Timeout(ended),
         };
         self.begin_release(outcome, now);
-    }
-
-    /// The job is over: releases the lease.
-    fn begin_release(&mut self, outcome: Outcome, now: Tick) {
-        let is_lost = match outcome {
-            // A revoked lease is released as after a normal end, because somebody waits for it.
-            Outcome::Lost(Loss::Revoked(_), _) => false,
-            Outcome::Lost(..) => true,
-            _ => false,
-        };
-        let end = match outcome.end() {
-            End::Finished { .. } => End::Finished {
-                succeeded: self.is_success(&outcome),
-            },
-            End::Dropped => End::Dropped,
-        };
-        let reason = if is_lost {
-            ReleaseReason::AfterLoss
-        } else {
-            ReleaseReason::Voluntary
-        };
-        self.lease.begin_release(end, reason, now);
-
-        if self.would_rerun_without_release(&outcome) {
-            self.lease.retry_release_until(self.lease.expires_at());
-        } else if self.was_asked_to_stop {
-            self.lease.hurry_release();
-        }
-        self.phase = RunPhase::Over(outcome);
-
-        if let Some(deadline) = self.deadline_to_record_success() {
-            self.lease.retry_release_until(deadline);
-        }
-    }
-
-    /// If a scheduled job has succeeded, returns until when to try to record that: for as long as a
-    /// standby could run it again. That may be hours, so it does not apply once dblock has to stop.
-    fn deadline_to_record_success(&self) -> Option<Tick> {
-        if !self.is_success(self.outcome()?) || self.was_asked_to_stop {
-            return None;
-        }
-        Some(self.standbys_wait_until?.max(self.lease.expires_at()))
-    }
-
-    /// Returns whether the job would be repeated if the release did not arrive.
-    fn would_rerun_without_release(&self, outcome: &Outcome) -> bool {
-        self.plan.runs_once && self.is_success(outcome)
-    }
-
-    fn is_success(&self, outcome: &Outcome) -> bool {
-        self.plan.accepted.is_success(outcome) && !self.was_cut_short()
     }
 
     /// Appends the actions whose deadlines have passed.
@@ -694,24 +625,6 @@ impl Supervisor {
             actions.push(Action::SignalGroup(number));
         }
         actions.push(Action::Finish(outcome));
-    }
-
-    /// Tells the user if the release found the lease taken, has failed, or is not confirmed.
-    fn warn_about_release(&mut self, outcome: &Outcome, now: Tick, actions: &mut Vec<Action>) {
-        let left = self.lease.expires_at() - now;
-        if let Some(Loss::Taken(_)) = self.lease.check_for_loss(now) {
-            // The guard saw the job end within the lease. Once the lease has run out, a missing
-            // row only means that the next holder has taken over.
-            if now < self.lease.kill_at() {
-                actions.push(Action::Say(Note::LostBefore));
-            }
-        } else if let Some(why) = self.lease.release_error()
-            && (!left.is_zero() || self.would_rerun_without_release(outcome))
-        {
-            actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
-        } else if let Some(why) = self.lease.replication_error() {
-            actions.push(Action::Say(Note::Unconfirmed(why.to_string())));
-        }
     }
 }
 

@@ -13,9 +13,7 @@ use crate::lease::Timeline;
 use crate::lease::call::Reply;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Revocation, Ttl};
-use crate::store::Released;
-use crate::store::Renewed;
-use crate::store::StoreError;
+use crate::store::{End, Released, Renewed, StoreError};
 
 impl Supervisor {
     /// A wake-up with a single event.
