@@ -6,7 +6,7 @@
 //! | `source.rs`, `input.rs`, `options.rs` | what they all work with |
 //! | `machine.rs`, `busybox.rs` | what cron would find on this machine |
 //! | `declare.rs` | the declaration of the jobs |
-//! | `installer.rs`, `dialogue.rs` | the steps of `--install`, and its questions |
+//! | `installer/`, `dialogue.rs` | the steps of `--install`, and its questions |
 //! | `inspection.rs`, `store_trial.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
 //! | `target.rs` | how it replaces a crontab |
 

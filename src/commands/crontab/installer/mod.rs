@@ -1,5 +1,8 @@
 //! The steps by which `--install` gets from the old crontab to the new one.
 
+mod key_doubts;
+mod offers;
+
 use std::rc::Rc;
 
 use anyhow::Error;
@@ -12,18 +15,13 @@ use super::machine::Machine;
 use super::options::{convert_options, program_path};
 use super::plain_jobs;
 use crate::cli::CrontabArgs;
-use crate::commands::local::programs::can_send_mail;
 use crate::config::ConfigError;
 use crate::crontab::{
-    self, Addition, AlertOffer, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob,
-    KeyDoubt, LineNote, Mode,
+    self, Addition, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob, LineNote, Mode,
 };
 use crate::crontab::{Placement, Proposal, Table};
 use crate::output::text::list_first_names;
 use crate::records::Conversion;
-
-/// The stored answer of a user who wants no preferred host.
-const DECLINED: &str = "";
 
 pub(super) struct Installer<'a> {
     pub args: &'a CrontabArgs,
@@ -293,15 +291,14 @@ impl Installer<'_> {
         draft: &Draft,
         additions: &[Addition],
     ) -> Vec<String> {
-        let requests = proposals.iter().filter_map(Proposal::request_for_comment);
-        requests
-            .zip(&draft.postponed_lines)
-            .map(|(request, line)| {
-                let line = Addition::shifted_line(*line, additions);
-                self.input
-                    .describe(&LineNote::new(line, request.to_owned()))
-            })
-            .collect()
+        let describe = |proposal: &Proposal| {
+            let request = proposal.request_for_comment()?;
+            let mut lines = draft.postponed_lines.iter().copied();
+            let line = lines.find(|line| draft.original_line(*line) == proposal.line)?;
+            let note = LineNote::new(Addition::shifted_line(line, additions), request.to_owned());
+            Some(self.input.describe(&note))
+        };
+        proposals.iter().filter_map(describe).collect()
     }
 
     fn show_changes(&self, draft: &Draft, converted: &Table<'_>, additions: &[Addition]) {
@@ -374,250 +371,6 @@ impl Installer<'_> {
             )),
         }
         Ok(())
-    }
-
-    /// Returns the lines of the draft that get `--keep-output`.
-    fn choose_lines_for_keep_output(
-        &self,
-        Candidate { draft, inspection }: &Candidate,
-        new_lines: &[usize],
-        replies: &mut Replies<'_>,
-    ) -> Result<Vec<usize>, Error> {
-        let lines = self.lines_eligible_for_option(draft, new_lines, |index, job| {
-            // A dispatcher only starts other jobs, so its exit status does not show whether they failed.
-            let has_output = !job.is_dispatcher && !job.redirects_output;
-            inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
-        })?;
-
-        let is_wanted = match replies.adopted {
-            // Version 0.2.3 stored no answer. Treat that as "no", so that both hosts get the same
-            // crontab.
-            Some(adopted) => adopted.keep_output == Some(true),
-            None if lines.is_empty() => false,
-            None => {
-                let ask = || self.dialogue.wants_to_keep_output();
-                replies.adopt_or_ask(|conversion| &mut conversion.keep_output, ask)?
-            }
-        };
-        Ok(if is_wanted { lines } else { Vec::new() })
-    }
-
-    /// Returns the draft's lines for which to offer an option: the lines of new jobs that `suits`
-    /// accepts. `suits` gets each job's index. `new_lines` are numbered as in the old crontab.
-    fn lines_eligible_for_option(
-        &self,
-        draft: &Draft,
-        new_lines: &[usize],
-        suits: impl Fn(usize, &ExpectedJob<'_>) -> bool,
-    ) -> Result<Vec<usize>, Error> {
-        if !self.dialogue.asks {
-            return Ok(Vec::new());
-        }
-
-        let is_new = |line: &usize| new_lines.contains(&draft.original_line(*line));
-        self.with_jobs(&draft.text, |jobs| {
-            let mut lines = Vec::new();
-            for (index, job) in jobs.iter().enumerate() {
-                if job.lines.iter().all(is_new) && suits(index, job) {
-                    lines.extend(&job.lines);
-                }
-            }
-            Ok(lines)
-        })
-    }
-
-    /// Returns this host's earlier conversion, or else the latest conversion that shares a job with
-    /// this crontab.
-    fn related_earlier_conversion(
-        &self,
-        inspection: &Inspection,
-        proposals: &[Proposal],
-    ) -> Conversion {
-        if let Some(own) = inspection.conversions.get(self.machine.name())
-            && self.table.has_locked_job()
-        {
-            return own.clone();
-        }
-
-        inspection
-            .conversions
-            .values()
-            .filter(|other| {
-                proposals
-                    .iter()
-                    .any(|job| other.one_host.contains(&job.checksum))
-            })
-            .max_by_key(|other| other.at)
-            .cloned()
-            .unwrap_or_default()
-    }
-
-    /// Offers the lines for a preferred host and for alerts. A user who has declined one is not
-    /// asked again when adding more jobs.
-    fn offer_additions(
-        &self,
-        converted: &Table<'_>,
-        inspection: &Inspection,
-        earlier: &Conversion,
-        replies: &mut Replies<'_>,
-    ) -> Result<Vec<Addition>, Error> {
-        let mut additions = Vec::new();
-        let own_name = self.machine.name();
-        let is_further_job = self.table.has_locked_job();
-
-        let has_declined = is_further_job && earlier.prefer.as_deref() == Some(DECLINED);
-        if !has_declined
-            && !inspection.has_preference
-            && converted.preference_line(own_name).is_some()
-        {
-            let suggested = match earlier.prefer.as_deref() {
-                None | Some(DECLINED) => own_name,
-                Some(host) => host,
-            };
-            let host = replies.adopt_or_ask(
-                |conversion| &mut conversion.prefer,
-                || self.ask_for_preferred_host(suggested),
-            )?;
-            if host != DECLINED
-                && let Some(line) = converted.preference_line(&host)
-            {
-                additions.push(line);
-            }
-        }
-
-        let has_declined_alerts = is_further_job && earlier.alert == Some(false);
-        if has_declined_alerts {
-            return Ok(additions);
-        }
-        match converted.alert_offer() {
-            Some(AlertOffer::Line {
-                addition,
-                sole_recipient,
-            }) => {
-                if let Some(recipient) = sole_recipient {
-                    self.dialogue.explain_sole_recipient(&recipient);
-                }
-                let ask = || self.dialogue.wants_alerts(can_send_mail());
-                if replies.adopt_or_ask(|conversion| &mut conversion.alert, ask)? {
-                    additions.push(addition);
-                }
-            }
-            Some(AlertOffer::WouldReachNobody { why }) => self.dialogue.explain_missing_alert(why),
-            None => {}
-        }
-        Ok(additions)
-    }
-
-    /// Returns the answer as it is stored: the host, or [`DECLINED`].
-    fn ask_for_preferred_host(&self, host: &str) -> Result<String, Error> {
-        if self.dialogue.wants_preferred_host(host)? {
-            Ok(host.to_owned())
-        } else {
-            Ok(DECLINED.to_owned())
-        }
-    }
-
-    /// Asks about the keys that are in doubt. Returns the answers, and the crontab that has them.
-    fn resolve_key_doubts(
-        &self,
-        proposals: &[Proposal],
-        options: &ConvertOptions<'_>,
-        proposed: &Candidate,
-    ) -> Result<(Answers, Candidate), Error> {
-        let mut answers = Answers::from_proposals(proposals);
-        let placed = self.build_candidate(&answers, options, Some(proposed))?;
-
-        let Candidate { draft, inspection } = &placed;
-        self.with_jobs(&draft.text, |jobs| {
-            for (index, key_doubt) in &inspection.key_doubts {
-                let job = &jobs[*index];
-                let lines: Vec<_> = job
-                    .lines
-                    .iter()
-                    .map(|line| draft.original_line(*line))
-                    .collect();
-                let job_proposals: Vec<_> = proposals
-                    .iter()
-                    .filter(|proposal| lines.contains(&proposal.line))
-                    .collect();
-                if let Some(key) = self.resolve_key_doubt(key_doubt, job, &job_proposals)? {
-                    for line in lines {
-                        answers.set_key(line, &key);
-                    }
-                }
-            }
-            Ok(())
-        })?;
-
-        // Inspect again: after a change of key, the old key may have no line left.
-        let with_final_keys = self.build_candidate(&answers, options, Some(&placed))?;
-        Ok((answers, with_final_keys))
-    }
-
-    /// Returns the key to write in the job's `# dblock:` comments, if there is an answer to record.
-    fn resolve_key_doubt(
-        &self,
-        key_doubt: &KeyDoubt,
-        job: &ExpectedJob<'_>,
-        lines: &[&Proposal],
-    ) -> Result<Option<String>, Error> {
-        let is_clash = *key_doubt == KeyDoubt::Taken;
-        // If a comment names the key, the user has already decided whether a twin is the same job.
-        let is_answered = lines.iter().any(|line| line.has_named_key);
-        if is_answered && !is_clash {
-            return Ok(None);
-        }
-
-        let own_key = job.key.to_string();
-        let other_key = declare::replacement_key(key_doubt, &job.key, self.name);
-        // With separate keys no run is skipped, whether or not the jobs are the same. But keep a key
-        // that is already in use, because the other hosts use it too.
-        let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
-        let can_change_key = !is_answered && job.is_converted;
-        let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
-
-        let mut clauses = vec![declare::describe_doubt(key_doubt, &job.key)];
-        if !is_open {
-            clauses.push(declare::remedy_for_doubt(key_doubt, job, self.name));
-        } else if is_clash {
-            clauses.push(format!(
-                "answering 'another' gives this job the key {other_key}, so both entries will \
-                 run; if they are really the same job, answer 'same', or it will run twice"
-            ));
-        } else {
-            clauses.push(
-                "if they are the same job, this line will use the existing key, and the two \
-                 commands must match"
-                    .into(),
-            );
-            clauses.push(
-                "if they are different jobs, this line keeps its own key, and both run".into(),
-            );
-        }
-        self.dialogue
-            .ignoring_quiet_option()
-            .show_line_with_clauses(lines[0].line, &lines[0].text, &clauses);
-        if !is_open {
-            return Ok(None);
-        }
-
-        let same_first = "  Is it the same job, or another one?";
-        let key = match key_doubt {
-            // No default: a user who presses Enter out of habit would get a job that runs twice.
-            KeyDoubt::Twin(_) => Dialogue::choose_without_default(
-                same_first,
-                [("same", &other_key), ("another", &own_key)],
-                &[],
-            ),
-            KeyDoubt::Taken if proposes_other_key => self.dialogue.choose(
-                "  Is it another job, or the same one?",
-                [("another", &other_key), ("same", &own_key)],
-            ),
-            KeyDoubt::Taken => self
-                .dialogue
-                .choose(same_first, [("same", &own_key), ("another", &other_key)]),
-        };
-        Ok(Some(key?.clone()))
     }
 
     /// Shows the errors and advice of `--check`, and which jobs no longer exclude each other. These
