@@ -89,7 +89,8 @@ impl Gateway {
         }
     }
 
-    /// Sleeps until an event for `keys` after `revision` wakes the waiter, or for `limit`.
+    /// Sleeps until an event for `keys` after `revision` wakes the waiter, or for `limit`. A new
+    /// watch returns at once if it may have missed such an event.
     pub(super) fn watch(&mut self, keys: Value, revision: i64, limit: Duration) -> Result<()> {
         let end = clock::now() + limit;
         let host = self.dialer.host_index();
@@ -114,7 +115,9 @@ impl Gateway {
             outcome => outcome,
         };
         match self.dialer.sleep(&mut watch, sleep)? {
-            Some(Wakeup::TimedOut) if watch.response.is_some() => self.watch = Some(watch),
+            Some(Wakeup::Event | Wakeup::TimedOut) if watch.response.is_some() => {
+                self.watch = Some(watch);
+            }
             Some(Wakeup::EndedByServer) => {
                 self.dialer.move_to_next_host();
                 return Err(error::watch_ended_error(&self.dialer.server));
@@ -158,9 +161,7 @@ impl OpenWatch {
     fn next_wakeup(&mut self, revision: i64, end: Tick) -> io::Result<Wakeup> {
         let response = match self.response.take() {
             Some(response) => response,
-            None => self
-                .connection
-                .post("watch", &watch::request(&self.keys, revision))?,
+            None => self.connection.post("watch", &watch::request(&self.keys))?,
         };
         let response = self.response.insert(response);
         let stream = &mut self.connection.stream;
@@ -168,7 +169,7 @@ impl OpenWatch {
 
         while response.read_piece(stream, &mut self.unread)? {
             while let Some(length) = self.unread.iter().position(|byte| *byte == b'\n') {
-                match watch::should_wake(self.unread.drain(..=length).as_slice()) {
+                match watch::should_wake(self.unread.drain(..=length).as_slice(), revision) {
                     Some(true) => return Ok(Wakeup::Event),
                     Some(false) => {}
                     None => return Ok(Wakeup::EndedByServer),

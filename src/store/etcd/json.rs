@@ -32,11 +32,9 @@ pub(super) struct Body {
     pub(super) result: Option<Box<Body>>,
     pub(super) error: Option<IgnoredAny>,
     // watch
+    pub(super) created: bool,
     pub(super) events: Vec<KeyEvent>,
     pub(super) canceled: bool,
-    /// Not 0 if the server has discarded the requested history.
-    #[serde(deserialize_with = "number")]
-    pub(super) compact_revision: u64,
     // maintenance/status
     pub(super) version: String,
     /// Alarms, among others.

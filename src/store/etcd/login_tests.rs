@@ -81,8 +81,8 @@ impl Etcd {
 
             // One body serves as the answer to a login, to a range and to a watch.
             let token = if is_restored { "new" } else { "old" };
-            let body =
-                json!({"token": token, "header": {}, "result": {"events": [{"type": "DELETE"}]}});
+            let event = json!({"type": "DELETE", "kv": {"mod_revision": "9"}});
+            let body = json!({"token": token, "header": {}, "result": {"events": [event]}});
             respond(client.get_mut(), "200 OK", connection, &body)?;
         }
     }

@@ -7,11 +7,11 @@ use serde_json::json;
 use super::client::Gateway;
 use super::examine::examine;
 use super::json::{Body, KeyValue, encode_base64};
-use super::txn::{LeaseAction, build_txn, lease_action};
+use super::txn::{LeaseAction, build_txn, lease_action, omits_waiters};
 use super::{error, keys, watch};
 use crate::lock::{Key, Owner};
 use crate::store::kv::{
-    CellChange, ChangeOutcome, Countdown, Freshness, KvBackend, Mutation, Snapshot,
+    Cell, CellChange, CellName, ChangeOutcome, Countdown, Freshness, KvBackend, Mutation, Snapshot,
 };
 use crate::store::net::{self, Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
@@ -115,6 +115,18 @@ impl EtcdBackend {
     }
 }
 
+/// Adds the waiters that were known `before` these changes to an answer that has only the slots.
+fn keep_known_waiters(after: &mut Snapshot, before: &Snapshot, changes: &[CellChange]) {
+    let is_unchanged_waiter = |cell: &&Cell| {
+        matches!(cell.name, CellName::Waiter(_))
+            && changes.iter().all(|change| change.name != cell.name)
+    };
+    let waiters = before.cells.iter().filter(is_unchanged_waiter);
+    after.cells.extend(waiters.cloned());
+    // A sleep must not miss what the waiters have done since they were read.
+    after.revision = before.revision;
+}
+
 impl KvBackend for EtcdBackend {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.0.dialer)
@@ -127,7 +139,7 @@ impl KvBackend for EtcdBackend {
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome> {
         // A new lease costs the server more than a read, so none is requested needlessly.
         let needed = if changes.iter().any(CellChange::grants_lease) {
-            Freshness::Current
+            Freshness::Reserved
         } else {
             Freshness::Remembered
         };
@@ -144,9 +156,13 @@ impl KvBackend for EtcdBackend {
         let (changes, rest) = changes.split_at(changes.len().min(MAX_CHANGES_PER_TXN));
         let answer = self.commit(snapshot, changes, true)?;
         let done = answer.succeeded;
-        let after = self.snapshot_from_body(&snapshot.key, answer);
+        let mut after = self.snapshot_from_body(&snapshot.key, answer);
         if !done {
             return Ok((false, after));
+        }
+
+        if omits_waiters(snapshot, changes.iter()) {
+            keep_known_waiters(&mut after, snapshot, changes);
         }
 
         self.revoke_long_leases(snapshot, changes);

@@ -38,7 +38,8 @@ pub(super) fn lease_action(change: &CellChange, snapshot: &Snapshot) -> LeaseAct
 }
 
 /// Returns the transaction that makes all changes, each with its new or renewed lease, if the
-/// cells are still as expected. It always answers with the cells that the snapshot covers.
+/// cells are still as expected. It answers with the cells that the snapshot covers, except as
+/// [`omits_waiters`] says.
 pub(super) fn build_txn(
     snapshot: &Snapshot,
     now: i64,
@@ -77,8 +78,24 @@ pub(super) fn build_txn(
     }
 
     let reads = reread_requests(snapshot);
-    success.extend(reads.clone());
+    if omits_waiters(snapshot, changes.iter().map(|(change, _)| *change)) {
+        success.push(json!({"request_range": keys::slots_range(&snapshot.key)}));
+    } else {
+        success.extend(reads.clone());
+    }
     json!({"compare": compare, "success": success, "failure": reads})
+}
+
+/// Returns whether the answer to these changes leaves out the key's waiters if it succeeds. Listing a
+/// long queue takes longer than the commit, and only a waiter that writes its entry needs the list.
+pub(super) fn omits_waiters<'a>(
+    snapshot: &Snapshot,
+    mut changes: impl Iterator<Item = &'a CellChange>,
+) -> bool {
+    let writes_waiter = |change: &CellChange| {
+        matches!(change.name, CellName::Waiter(_)) && change.to != Mutation::Removed
+    };
+    snapshot.only_slots.is_empty() && !changes.any(writes_waiter)
 }
 
 /// Returns the requests that read the cells of a snapshot again.
@@ -109,7 +126,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::lock::Key;
+    use crate::lock::{Key, Owner};
 
     const LEASE: Countdown = Countdown { id: 7, seconds: 30 };
 
@@ -177,11 +194,26 @@ mod tests {
         let value = &renewed["success"][0]["request_put"]["value"];
         assert_eq!(*value, encode_base64("5 100 400 new"));
         assert_eq!(renewed["success"][1]["request_put"]["lease"], "7");
-        assert_eq!(renewed["success"][2], renewed["failure"][0]);
         let removed = change(Mutation::Removed, None);
         let removed = build_txn(&seen, 400, &[(&removed, None)]);
         let gone = &removed["success"][1]["request_delete_range"]["key"];
         assert_eq!(*gone, encode_base64("dblock/k\0live:0"));
+    }
+
+    #[test]
+    fn only_a_waiter_or_a_failure_is_told_the_queue() {
+        let seen = seen();
+        let last_read = |txn: &Value| txn["success"].as_array()?.last().cloned();
+
+        let release = build_txn(&seen, 400, &[(&change(Mutation::Removed, None), None)]);
+        let slots = json!({"request_range": keys::slots_range(&seen.key)});
+        assert_eq!(last_read(&release), Some(slots));
+        assert_eq!(release["failure"], json!(reread_requests(&seen)));
+
+        let mut entry = change(Mutation::New(String::new()), None);
+        entry.name = CellName::Waiter(Owner::generate());
+        let join = build_txn(&seen, 400, &[(&entry, None)]);
+        assert_eq!(last_read(&join).as_ref(), Some(&join["failure"][0]));
     }
 
     #[test]

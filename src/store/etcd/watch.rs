@@ -18,27 +18,36 @@ pub(super) fn watched_keys(snapshot: &Snapshot, waiter: &Owner) -> Value {
     }
 }
 
-/// Returns the request for all events of these keys after `revision`.
-pub(super) fn request(keys: &Value, revision: i64) -> Value {
-    let mut create = keys.clone();
-    create["start_revision"] = revision.saturating_add(1).to_string().into();
-    json!({"create_request": create})
+/// Returns the request for all future events of these keys. It names no revision to start from,
+/// because etcd serves a watch that starts in the past only every 100 ms.
+pub(super) fn request(keys: &Value) -> Value {
+    json!({"create_request": keys})
 }
 
-/// Returns whether a waiter should check the key again, or `None` if the watch has failed.
-/// A renewal, which writes both keys of a slot at once, wakes nobody.
-pub(super) fn should_wake(line: &[u8]) -> Option<bool> {
+/// Returns whether a waiter that has read the key at `revision` should check it again, or `None` if
+/// the watch has failed. A renewal, which writes both keys of a slot at once, wakes nobody.
+pub(super) fn should_wake(line: &[u8], revision: i64) -> Option<bool> {
     let message: Body = serde_json::from_slice(line).ok()?;
     let watched = message.result.unwrap_or_default();
-    if message.error.is_some() || (watched.canceled && watched.compact_revision == 0) {
+    if message.error.is_some() || watched.canceled {
         return None;
     }
 
-    let events = &watched.events;
-    let only_renews = revisions_of_matching_keys(events, "\0slot:")
-        .all(|slot| revisions_of_matching_keys(events, "\0live:").any(|live| live == slot));
+    // The watch has missed whatever happened since the read.
+    if watched.created {
+        return Some(
+            watched
+                .header
+                .is_none_or(|header| header.revision != revision),
+        );
+    }
+
+    let mut events = watched.events;
+    events.retain(|event| event.kv.mod_revision > revision.unsigned_abs());
+    let only_renews = revisions_of_matching_keys(&events, "\0slot:")
+        .all(|slot| revisions_of_matching_keys(&events, "\0live:").any(|live| live == slot));
     let deletes = events.iter().any(|event| event.r#type == "DELETE");
-    Some(watched.canceled || !only_renews || deletes)
+    Some(!only_renews || deletes)
 }
 
 /// Returns the revisions of the events whose key contains `part`.
@@ -60,7 +69,7 @@ mod tests {
 
     fn wakes(events: &[Value]) -> bool {
         let line = json!({"result": {"events": events}});
-        super::should_wake(line.to_string().as_bytes()).expect("a message")
+        super::should_wake(line.to_string().as_bytes(), 6).expect("a message")
     }
 
     #[test]
@@ -72,14 +81,24 @@ mod tests {
         assert!(wakes(&[event("PUT", live, 7), event("PUT", slot, 8)]));
         for key in [live, slot, waiter] {
             assert!(wakes(&[event("DELETE", key, 7)]), "{key:?}");
+            assert!(!wakes(&[event("DELETE", key, 6)]), "the read has seen it");
+        }
+    }
+
+    #[test]
+    fn a_new_watch_wakes_if_the_server_has_changed_since_the_read() {
+        for (created_at, expected) in [("7", false), ("8", true)] {
+            let line = json!({"result": {"created": true, "header": {"revision": created_at}}});
+            let wakes = should_wake(line.to_string().as_bytes(), 7);
+            assert_eq!(wakes, Some(expected), "{created_at}");
         }
     }
 
     #[test]
     fn ended_watch_is_a_failure() {
-        let read = |line: &str| super::should_wake(line.as_bytes());
+        let read = |line: &str| super::should_wake(line.as_bytes(), 7);
         let compacted = r#"{"result":{"canceled":true,"compact_revision":"9"}}"#;
-        assert!(read(compacted).expect("a message"));
+        assert!(read(compacted).is_none());
         assert!(read(r#"{"result":{"canceled":true,"cancel_reason":"no"}}"#).is_none());
         assert!(read(r#"{"error":{"message":"no"}}"#).is_none());
         assert!(read("?").is_none());
@@ -95,8 +114,7 @@ mod tests {
         let pairs: Vec<_> = serde_json::from_value(pairs).expect("pairs");
         let seen = keys::parse_snapshots(&pairs, 0).remove(0);
         let watched = |id: &str| {
-            let request = request(&watched_keys(&seen, &Owner::from_store(id.into())), 7);
-            assert_eq!(request["create_request"]["start_revision"], "8");
+            let request = request(&watched_keys(&seen, &Owner::from_store(id.into())));
             request["create_request"]["key"].clone()
         };
         assert_eq!(watched("c"), encode_base64("dblock/k\0waiter:a"));

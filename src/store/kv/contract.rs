@@ -24,7 +24,8 @@ pub(crate) trait KvBackend: Debug + Send {
     /// Applies all `changes` to the key of `snapshot` atomically. Applies none if a cell is not as
     /// expected, if the snapshot is too old to rely on, or if they grant a lease while the server
     /// is [closed](Snapshot::closed). With no `changes`, this only reads the key. The answer has
-    /// all cells of the key, or at least those in [`Snapshot::only_slots`].
+    /// all cells of the key, or at least those in [`Snapshot::only_slots`]. Unless it writes a
+    /// waiter's cell, a change that succeeds may answer with the waiters of `snapshot`.
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome>;
 
     /// Waits until the replicas have everything that the server has stored. A change that
@@ -141,6 +142,9 @@ pub(crate) enum Freshness {
     Guess,
     /// The answer to an earlier operation.
     Remembered,
+    /// The answer to the look that has just shown a waiter its free slot. The other waiters leave
+    /// that slot alone.
+    Reserved,
     /// An answer within this operation.
     Current,
 }

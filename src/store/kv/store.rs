@@ -359,6 +359,12 @@ impl<C: KvBackend> Locks for KvStore<C> {
         self.own = None;
         self.queue.terms = request.terms;
         self.begin_operation();
+        if let Some((snapshot, _)) = &mut self.last
+            && snapshot.freshness == Freshness::Remembered
+            && self.queue.has_seen_free_slot()
+        {
+            snapshot.freshness = Freshness::Reserved;
+        }
 
         // The cached snapshot may lack waiters, and rows left by earlier attempts.
         if request.yields || !request.former.is_empty() {

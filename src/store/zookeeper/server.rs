@@ -379,7 +379,9 @@ impl KvBackend for ZooKeeperBackend {
 
             let mut latest = match snapshot.freshness {
                 Freshness::Guess => cells.read(snapshot)?,
-                Freshness::Remembered | Freshness::Current => snapshot.clone(),
+                Freshness::Remembered | Freshness::Reserved | Freshness::Current => {
+                    snapshot.clone()
+                }
             };
             // Other clients may change other keys of the same group.
             while latest.matches_expected(changes) {
