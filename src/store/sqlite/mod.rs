@@ -13,7 +13,7 @@
 //! | `locks.rs`, `history.rs` | what these tables need beyond `store/sql` |
 //! | `schema.rs` | the tables and their upgrades |
 //! | `open.rs`, `file.rs` | opening a file whose locks exclude all of its users |
-//! | `log_watch.rs` | waking waiters |
+//! | `queue.rs`, `log_watch.rs` | when a waiter looks at its key, and what wakes it |
 //! | `error.rs` | the meaning of errors |
 
 mod endpoint;
@@ -23,6 +23,7 @@ mod history;
 mod locks;
 mod log_watch;
 mod open;
+mod queue;
 mod schema;
 mod store;
 mod transaction;

@@ -3,34 +3,31 @@
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::slice;
-use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::eventfd::{EfdFlags, EventFd};
 use rusqlite::TransactionBehavior::{self, Deferred, Immediate};
 
 use super::error::{classify, disk_full_error};
-use super::log_watch::{LogWatch, WaitCanceller};
 use super::open::{OpenFile, SPARE_BYTES, open};
+use super::queue::FileQueue;
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
 use crate::lock::{
     Claimant, Ending, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row,
-    Skip, Skips, Ttl, Waiter, rules,
+    Skip, Skips, Ttl, rules,
 };
 use crate::records::{self, Mark};
 use crate::schedule;
 use crate::store::Declarations;
 use crate::store::contract::history::HostMatch;
-use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
+use crate::store::contract::{Admin, History, Link, Locks, Records};
 use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
-use crate::store::queue::QueueStep;
 use crate::store::sql::{KEYS_PER_CALL, Result, Tables};
 use crate::store::{
-    Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Released,
-    Renewed, Retention, Revive, RunContext, RunCounts, Span, Swept, WAITER_FORGOTTEN, WRITABLE,
+    Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Released, Renewed,
+    Retention, Revive, RunContext, RunCounts, Span, Swept, WRITABLE,
 };
-use crate::system::clock::{self, Tick};
+use crate::system::clock::Tick;
 
 #[derive(Debug)]
 pub(super) struct SqliteStore {
@@ -42,11 +39,7 @@ pub(super) struct SqliteStore {
     open: Option<Result<OpenFile>>,
     /// The row of the last grant, as it was written.
     own: Option<Row>,
-    watch: Option<LogWatch>,
-    /// Cancels a wait.
-    cancelled: Option<Arc<EventFd>>,
-    /// When the waiter last updated its row.
-    shown_at: Option<Tick>,
+    pub(super) queue: FileQueue,
 }
 
 impl SqliteStore {
@@ -58,11 +51,7 @@ impl SqliteStore {
             has_found_history_full: false,
             open: None,
             own: None,
-            watch: None,
-            cancelled: EventFd::from_flags(EfdFlags::EFD_CLOEXEC)
-                .ok()
-                .map(Arc::new),
-            shown_at: None,
+            queue: FileQueue::new(),
         }
     }
 
@@ -74,8 +63,14 @@ impl SqliteStore {
         matches!(&self.open, Some(Ok(open)) if open.is_replaced(&self.path))
     }
 
+    /// Returns the path of the write-ahead log, if the file is open.
+    pub(super) fn log_path(&self) -> Option<PathBuf> {
+        let open = self.open.as_ref()?.as_ref().ok()?;
+        Some(file::sibling_path(&open.path, "-wal"))
+    }
+
     /// Runs `work` in a transaction, and creates the file if necessary.
-    fn transact<T>(
+    pub(super) fn transact<T>(
         &mut self,
         behavior: TransactionBehavior,
         work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
@@ -83,7 +78,7 @@ impl SqliteStore {
         if self.is_replaced() {
             // The rows in the open file exclude nobody, because other processes use the new file.
             self.open = None;
-            self.watch = None;
+            self.queue.watch = None;
         }
 
         // After any error, the next call starts with a new connection.
@@ -97,7 +92,7 @@ impl SqliteStore {
     }
 
     /// Runs `work` under the write lock, or returns `nothing` if there is no file.
-    fn write_if_exists<T>(
+    pub(super) fn write_if_exists<T>(
         &mut self,
         nothing: T,
         work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
@@ -133,28 +128,11 @@ impl SqliteStore {
             None
         }
     }
-
-    /// Updates the waiter's row, unless it did so recently, because each write wakes
-    /// all waiters.
-    fn update_waiter(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
-        if let Some(shown_at) = self.shown_at
-            && clock::now() - shown_at < WAITER_FORGOTTEN / 9
-        {
-            return Ok(None);
-        }
-
-        let all = self.transact(Immediate, |tx| {
-            let boot_id = ("boot_id", SQL.text_literal(&tx.file.boot_id));
-            tx.write(&SQL.upsert_waiter_sql(waiter, Some(boot_id)))?;
-            tx.waiters(Some(&waiter.key))
-        })?;
-        self.shown_at = Some(clock::now());
-        Ok(Some(Place::in_queue(waiter, &all)))
-    }
 }
 
 impl Locks for SqliteStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
+        self.queue.terms = request.terms;
         let writes_history = self.limits.history;
         let (answer, own) = self.transact(Immediate, |tx| {
             if !request.former.is_empty() {
@@ -300,27 +278,6 @@ impl Locks for SqliteStore {
             }
             Ok(unblocked)
         })
-    }
-}
-
-impl Waiters for SqliteStore {
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
-        let place = self.update_waiter(waiter)?;
-        if let Some(watch) = &self.watch {
-            watch.wait(limit.min(WAITER_FORGOTTEN / 3));
-        } else if let (Some(Ok(open)), Some(cancelled)) = (&self.open, &self.cancelled) {
-            // A new watch has missed earlier writes, so the caller checks the key first.
-            self.watch = LogWatch::new(&file::sibling_path(&open.path, "-wal"), cancelled.clone());
-        }
-
-        Ok(QueueStep::Unordered {
-            place,
-            must_poll: self.watch.is_none(),
-        })
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.write_if_exists(Vec::new(), |tx| tx.waiters(key))
     }
 }
 
@@ -547,7 +504,7 @@ impl Link for SqliteStore {
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        Some(Box::new(WaitCanceller(self.cancelled.clone()?)))
+        self.queue.canceller()
     }
 }
 

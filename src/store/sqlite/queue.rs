@@ -1,0 +1,184 @@
+//! Waiting for a key in the lock file.
+//!
+//! Whoever looks first gets a free key, and any write may have freed it. If all waiters looked after
+//! each write, they would keep the winner from the write lock. So only the first few do. The others
+//! pause for the time that those ahead of them need at least, and stop watching the log meanwhile.
+//!
+//! No waiter depends on another. If the queue has not moved during its pause, it looks at the key,
+//! so a stopped or dead waiter costs those behind it one [`SHORTEST_TURN`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::eventfd::{EfdFlags, EventFd};
+use rusqlite::TransactionBehavior::{Deferred, Immediate};
+
+use super::log_watch::{LogWatch, WaitCanceller};
+use super::store::SqliteStore;
+use super::transaction::SQL;
+use crate::lock::{Demand, Key, Owner, Terms, Waiter};
+use crate::store::contract::Waiters;
+use crate::store::queue::QueueStep;
+use crate::store::sql::{Result, Tables};
+use crate::store::{Canceller, Place, WAITER_FORGOTTEN};
+use crate::system::clock::{self, Tick};
+
+/// How many waiters for each slot look after every write.
+const EAGER_WAITERS: usize = 2;
+/// About the time that a job which does nothing keeps the key from the next one.
+const SHORTEST_TURN: Duration = Duration::from_millis(3);
+
+/// A client's state in the queue for its key.
+#[derive(Debug)]
+pub(super) struct FileQueue {
+    /// The terms of the latest attempt. A waiter's id does not say how many slots there are.
+    pub(super) terms: Terms,
+    pub(super) watch: Option<LogWatch>,
+    /// Cancels a wait.
+    cancelled: Option<Arc<EventFd>>,
+    /// When the waiter last updated its row.
+    shown_at: Option<Tick>,
+    /// How many earlier waiters wanted the same as this one, when it last counted them.
+    rivals: usize,
+}
+
+impl FileQueue {
+    pub(super) fn new() -> Self {
+        Self {
+            terms: Terms::default(),
+            watch: None,
+            cancelled: EventFd::from_flags(EfdFlags::EFD_CLOEXEC)
+                .ok()
+                .map(Arc::new),
+            shown_at: None,
+            rivals: 0,
+        }
+    }
+
+    pub(super) fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        Some(Box::new(WaitCanceller(self.cancelled.clone()?)))
+    }
+}
+
+impl Waiters for SqliteStore {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        let place = self.update_waiter(waiter)?;
+        if let Some(watch) = &self.queue.watch {
+            let limit = limit.min(WAITER_FORGOTTEN / 3);
+            let end = clock::now() + limit;
+            watch.wait(limit);
+            let outcome = self.let_rivals_go_first(waiter, end);
+            self.queue.watch = self.queue.watch.take().and_then(LogWatch::resumed);
+            outcome?;
+        } else if let (Some(log), Some(cancelled)) = (self.log_path(), &self.queue.cancelled) {
+            // A new watch has missed earlier writes, so the caller checks the key first.
+            self.queue.watch = LogWatch::new(log, cancelled.clone());
+        }
+
+        Ok(QueueStep::Unordered {
+            place,
+            must_poll: self.queue.watch.is_none(),
+        })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.write_if_exists(Vec::new(), |tx| tx.waiters(key))
+    }
+}
+
+impl SqliteStore {
+    /// Updates the waiter's row, unless it did so recently, because a write wakes the others.
+    fn update_waiter(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
+        if let Some(shown_at) = self.queue.shown_at
+            && clock::now() - shown_at < WAITER_FORGOTTEN / 9
+        {
+            return Ok(None);
+        }
+
+        let all = self.transact(Immediate, |tx| {
+            let boot_id = ("boot_id", SQL.text_literal(&tx.file.boot_id));
+            tx.write(&SQL.upsert_waiter_sql(waiter, Some(boot_id)))?;
+            tx.waiters(Some(&waiter.key))
+        })?;
+        self.queue.shown_at = Some(clock::now());
+        self.queue.rivals = count_rivals(&waiter.id, all.iter().map(|other| &other.id));
+        Ok(Some(Place::in_queue(waiter, &all)))
+    }
+
+    /// Pauses for as long as the waiter is far back in a queue that moves, until `end` at most.
+    fn let_rivals_go_first(&mut self, waiter: &Waiter, end: Tick) -> Result<()> {
+        loop {
+            let before = self.queue.rivals;
+            let pause =
+                pause_behind(before, waiter.id.demand(), self.queue.terms).min(end - clock::now());
+            let Some(watch) = &mut self.queue.watch else {
+                return Ok(());
+            };
+            if pause.is_zero() || !watch.pause(pause) {
+                return Ok(());
+            }
+
+            let which = SQL.is_waiting_sql(Some(&waiter.key));
+            let query = format!("SELECT waiter_id FROM dblock_waiter WHERE {which} ORDER BY place");
+            let all = self.transact(Deferred, |tx| {
+                tx.scan(&query, "", usize::MAX, |row| {
+                    Ok(Some(Owner::from_store(row.text("waiter_id")?)))
+                })
+            })?;
+            self.queue.rivals = count_rivals(&waiter.id, &all);
+            if self.queue.rivals >= before {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn count_rivals<'a>(waiter: &Owner, queue: impl IntoIterator<Item = &'a Owner>) -> usize {
+    let demand = waiter.demand();
+    let ahead = queue.into_iter().take_while(|other| *other != waiter);
+    ahead.filter(|other| other.demand() == demand).count()
+}
+
+/// Returns how long a waiter leaves the key to its rivals after a write.
+fn pause_behind(rivals: usize, demand: Demand, terms: Terms) -> Duration {
+    let turns_ahead = match demand {
+        Demand::Shared => 0,
+        Demand::Slot(_) => rivals,
+        Demand::AnySlot => rivals / usize::from(terms.slots.max(1)),
+    };
+    let turns = (turns_ahead + 1).saturating_sub(EAGER_WAITERS);
+    SHORTEST_TURN.saturating_mul(u32::try_from(turns).unwrap_or(u32::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_waiter_pauses_only_for_the_turns_that_come_before_its_own() {
+        for (rivals, demand, slots, turns) in [
+            (0, Demand::AnySlot, 1, 0),
+            (1, Demand::AnySlot, 1, 0),
+            (2, Demand::AnySlot, 1, 1),
+            (99, Demand::AnySlot, 1, 98),
+            (7, Demand::AnySlot, 4, 0),
+            (8, Demand::AnySlot, 4, 1),
+            (8, Demand::Slot(3), 4, 7),
+            (99, Demand::Shared, 1, 0),
+        ] {
+            let terms = Terms {
+                slots,
+                ..Terms::default()
+            };
+            let pause = pause_behind(rivals, demand, terms);
+            assert_eq!(pause, SHORTEST_TURN * turns, "{rivals} for {demand:?}");
+        }
+    }
+
+    #[test]
+    fn only_earlier_waiters_for_the_same_slot_are_rivals() {
+        let queue = [0, 1, 0, 0, 0].map(|slot| Owner::generate().with_demand(Demand::Slot(slot)));
+        assert_eq!(count_rivals(&queue[1], &queue), 0);
+        assert_eq!(count_rivals(&queue[3], &queue), 2);
+    }
+}
