@@ -8,6 +8,8 @@
 //! - A waiter further back sleeps on one in the first third of those ahead, so it wakes a few times on
 //!   its way to the front. A single chain would not do: dead waiters would be noticed one after
 //!   another, and the server takes a chain of 32 waits for a deadlock.
+//! - In a fast queue, all those looks would slow down the handovers. So the same statement goes on to
+//!   sleep on the waiter five places ahead, and then on the one just ahead, for a second each.
 //!
 //! The server soon ends the session of a waiter that does not answer a wake-up, which frees its lock.
 //! It cannot wake a disconnected waiter. Another waiter on the same host does that when it leaves.

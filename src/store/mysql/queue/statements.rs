@@ -7,7 +7,7 @@ use crate::store::WAITER_FORGOTTEN;
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::mysql::session::{UnsupportedSettings, unless_galera_sql};
 use crate::store::mysql::sql::{SQL, lock_name};
-use crate::store::queue::WaiterAhead;
+use crate::store::queue::{SHORT_SLEEP, WaiterAhead};
 use crate::store::sql::{LockTable, Result, StatementResult, join, read_holders};
 
 /// The start of the name of a waiter's own lock. Its id follows.
@@ -22,7 +22,12 @@ pub(super) enum SleepTarget {
     /// The queue lock, which it passes on at once. The waiters ahead have no locks of their own.
     NextRelease,
     /// The lock of a waiter ahead.
-    Waiter(Owner),
+    Waiter {
+        id: Owner,
+        /// Nearer waiters, on which it sleeps next without a look, for as long as the key is held
+        /// and each of them leaves within a second.
+        then: Vec<Owner>,
+    },
 }
 
 /// Takes the waiter's own lock, and then sleeps. The first column is null if the server has no
@@ -47,7 +52,13 @@ pub(super) fn sleep_sql(
         let on_target = match target {
             SleepTarget::QueueLock => take_lock_unless_held_sql(&queue_lock, seconds),
             SleepTarget::NextRelease => take_and_release_lock_sql(&queue_lock, seconds),
-            SleepTarget::Waiter(id) => take_and_release_lock_sql(&waiter_lock_name(id), seconds),
+            // A short sleep is for a waiter that may have to act, wherever it is in the queue.
+            SleepTarget::Waiter { id, .. } if duration <= SHORT_SLEEP => {
+                sleep_on_waiters_sql(id, &[], seconds, &queue_lock)
+            }
+            SleepTarget::Waiter { id, then } => {
+                sleep_on_waiters_sql(id, then, seconds, &queue_lock)
+            }
         };
         // After a reconnection, the waiter's former session may still have its lock. It takes that
         // over the moment that session ends, or it would pass for dead until its next look.
@@ -60,6 +71,21 @@ pub(super) fn sleep_sql(
         .iter()
         .map(|call| if_user_locks_work_sql(call, unsupported));
     format!("SELECT {}", join(calls, ", "))
+}
+
+/// Sleeps on one waiter after another, for `seconds` in all. A free queue lock ends that: the last
+/// waiter has not left with the key, so the queue may be stuck.
+fn sleep_on_waiters_sql(first: &Owner, then: &[Owner], seconds: u64, queue_lock: &str) -> String {
+    let own_share = seconds.saturating_sub(then.len() as u64);
+    let sleep = take_and_release_lock_sql(&waiter_lock_name(first), own_share);
+    let Some((next, rest)) = then.split_first() else {
+        return sleep;
+    };
+
+    let go_on = sleep_on_waiters_sql(next, rest, then.len() as u64, queue_lock);
+    format!(
+        "CASE {sleep} WHEN 1 THEN IF(IS_USED_LOCK({queue_lock}) IS NULL,1,{go_on}) WHEN 0 THEN 0 END"
+    )
 }
 
 /// Returns an expression that is `call` where waiters can sleep on user-level locks, and else null.

@@ -98,16 +98,21 @@ fn waiters_that_have_left_a_crowded_server_keep_their_turn() {
 
 #[test]
 fn a_waiter_sleeps_on_the_nearest_connected_one_unless_many_are_ahead() {
-    for (queue, index, pace) in [
-        ("cW", 0, Pace::Front),
-        ("ccdW", 1, Pace::Front),
-        ("ccccW", 3, Pace::Front),
-        ("cccccW", 0, Pace::Back),
-        ("dcccccW", 1, Pace::Back),
+    for (queue, first, then, pace) in [
+        ("cW", 0, &[][..], Pace::Front),
+        ("ccdW", 1, &[], Pace::Front),
+        ("ccccW", 3, &[], Pace::Front),
+        ("cccccW", 0, &[0, 4], Pace::Back),
+        ("dcccccW", 1, &[1, 5], Pace::Back),
+        ("cccccccW", 0, &[2, 6], Pace::Back),
     ] {
         let mut position = Position::default();
         let view = look(&mut position, queue, USUAL);
-        let expected = SleepTarget::Waiter(view.ahead[index].id.clone());
+        let id = |index: &usize| view.ahead[*index].id.clone();
+        let expected = SleepTarget::Waiter {
+            id: id(&first),
+            then: then.iter().map(id).collect(),
+        };
         assert_eq!((position.target, view.pace), (expected, pace), "{queue}");
     }
 }

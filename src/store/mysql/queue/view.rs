@@ -171,14 +171,23 @@ impl Position {
 
 /// Returns what a waiter sleeps on, and how long, given the waiters that have arrived before it.
 fn choose_sleep_target(earlier: &[ListedWaiter], place: Place) -> (SleepTarget, Pace) {
-    let connected: Vec<_> = earlier.iter().filter(|other| other.has_lock).collect();
+    let connected = earlier.iter().filter(|other| other.has_lock);
+    let connected: Vec<_> = connected.map(|other| &other.id).collect();
     if let Some(behind_front) = connected.len().checked_sub(FRONT_WAITERS) {
-        let further_ahead = connected[behind_front / 3];
-        return (SleepTarget::Waiter(further_ahead.id.clone()), Pace::Back);
+        // When these leave, the waiter has reached the front, and then the first place.
+        let nearer = [behind_front, connected.len() - 1];
+        let target = SleepTarget::Waiter {
+            id: connected[behind_front / 3].clone(),
+            then: nearer.map(|index| connected[index].clone()).into(),
+        };
+        return (target, Pace::Back);
     }
 
     let target = match connected.last() {
-        Some(next) => SleepTarget::Waiter(next.id.clone()),
+        Some(&next) => SleepTarget::Waiter {
+            id: next.clone(),
+            then: Vec::new(),
+        },
         None if place.ahead > 0 => SleepTarget::NextRelease,
         None => SleepTarget::QueueLock,
     };

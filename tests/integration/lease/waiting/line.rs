@@ -23,6 +23,8 @@ pub(super) const DISTANT: Duration = Duration::from_millis(40);
 pub(super) struct Line<'a> {
     pub(super) host: &'a Host,
     latency: Duration,
+    /// How long each waiter's job takes.
+    job_time: Duration,
     files: TempDir,
 }
 
@@ -78,7 +80,15 @@ impl<'a> Line<'a> {
         Self {
             host,
             latency,
+            job_time: Duration::from_millis(300),
             files,
+        }
+    }
+
+    pub(super) fn with_instant_jobs(host: &'a Host) -> Self {
+        Self {
+            job_time: Duration::ZERO,
+            ..Self::new(host, Duration::ZERO)
         }
     }
 
@@ -107,8 +117,10 @@ impl<'a> Line<'a> {
     /// Starts a waiter whose job notes `number`.
     pub(super) fn start(&self, number: usize, options: &str) -> Caller {
         let (run, link) = self.run(&format!("--wait {options}"));
-        let job =
-            format!("start=$(date +%s%3N); sleep 0.3; echo {number} $start $(date +%s%3N) >>runs");
+        let seconds = self.job_time.as_secs_f32();
+        let job = format!(
+            "start=$(date +%s%3N); sleep {seconds}; echo {number} $start $(date +%s%3N) >>runs"
+        );
         let dblock = run.job(&job).start();
         Caller { dblock, link }
     }

@@ -8,6 +8,7 @@ mod demands;
 mod far;
 mod line;
 mod load;
+mod long_queue;
 mod long_timers;
 mod mysql_servers;
 mod order;
