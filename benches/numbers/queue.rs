@@ -19,11 +19,12 @@ use crate::turns::Turns;
 use crate::ways::{Way, advisory_lock, dblock, dblock_at, etcdctl, flock, get_lock};
 
 const WAITERS: usize = 100;
+const FEW_WAITERS: usize = 6;
 const ROUNDS: usize = 3;
 const HAND_OFFS: u32 = 21;
 
 /// How long the last program gets to start waiting, because not every tool reports that.
-const SETTLING: Duration = Duration::from_secs(3);
+const SETTLING: Duration = Duration::from_secs(1);
 
 pub(crate) fn measure(report: &mut Report) {
     let files = cleanup::directory();
@@ -57,9 +58,13 @@ pub(crate) fn measure(report: &mut Report) {
             );
         }
 
+        compare_queue_lengths(report, store, &ways, files.path());
+
         let has_baseline = baseline.is_some();
         ways.extend(baseline);
-        let taken = serve_in_rotation(&ways, files.path());
+        let taken = in_rotation(&ways, |way| {
+            vec![serve(way, files.path(), WAITERS, "sleep 0.01")]
+        });
         let name = format!("{WAITERS} waiters with a job of 10 ms ({store})");
         let each = ways.iter().zip(&taken);
         let times = Vec::from_iter(each.map(|(way, taken)| format!("{}: {taken}", way.name)));
@@ -72,18 +77,50 @@ pub(crate) fn measure(report: &mut Report) {
     }
 }
 
-fn serve_in_rotation(ways: &[Way<'_>], files: &Path) -> Vec<Turns> {
+/// Reports whether a long queue slows down each of its jobs.
+fn compare_queue_lengths(report: &mut Report, store: &str, ways: &[Way<'_>], files: &Path) {
+    let long = in_rotation(ways, |way| vec![time_per_job(way, files, WAITERS)]);
+    let short = in_rotation(ways, |way| {
+        Vec::from_iter((0..ROUNDS).map(|_| time_per_job(way, files, FEW_WAITERS)))
+    });
+
+    let each = ways.iter().zip(long.iter().zip(&short));
+    let times = each.map(|(way, (long, short))| format!("{}: {long} / {short}", way.name));
+    report.row(
+        &format!("a turn among {WAITERS} waiters / among {FEW_WAITERS} ({store})"),
+        Goal::Times(1.2),
+        &Vec::from_iter(times).join("; "),
+        long[0].median() / short[0].median(),
+    );
+}
+
+fn in_rotation(ways: &[Way<'_>], measure: impl Fn(&Way<'_>) -> Vec<Duration>) -> Vec<Turns> {
     let mut taken = vec![Vec::new(); ways.len()];
     for _ in 0..ROUNDS {
         for (way, taken) in ways.iter().zip(&mut taken) {
-            taken.push(serve(way, files));
+            taken.extend(measure(way));
         }
     }
     taken.into_iter().map(Turns::of).collect()
 }
 
+/// Returns the mean time from one waiter's job to the next, if they only note the time.
+fn time_per_job(way: &Way<'_>, files: &Path, waiters: usize) -> Duration {
+    serve(way, files, waiters, "date +%s%N >>stamps");
+
+    let stamps = files.join("stamps");
+    let text = fs::read_to_string(&stamps).expect("the jobs wrote");
+    fs::remove_file(stamps).expect("it is there");
+    let moments: Vec<u64> = text
+        .lines()
+        .map(|line| line.parse().expect("a time"))
+        .collect();
+    let last = waiters - 1;
+    Duration::from_nanos((moments[last] - moments[0]) / last as u64)
+}
+
 /// Returns the time from the end of the holder's job until the last waiter has exited.
-fn serve(way: &Way<'_>, files: &Path) -> Duration {
+fn serve(way: &Way<'_>, files: &Path, waiters: usize, job: &str) -> Duration {
     let start = |job: &str| {
         let mut command = (way.run)(job);
         command.current_dir(files).stdout(Stdio::null());
@@ -95,8 +132,8 @@ fn serve(way: &Way<'_>, files: &Path) -> Duration {
     wait::until("the job to begin", || {
         wait::check(held.exists(), way.name.to_owned())
     });
-    for _ in 0..WAITERS {
-        programs.push(start("sleep 0.01"));
+    for _ in 0..waiters {
+        programs.push(start(job));
         thread::sleep(Duration::from_millis(20));
     }
     thread::sleep(SETTLING);
