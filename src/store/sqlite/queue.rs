@@ -4,8 +4,8 @@
 //! each write, they would keep the winner from the write lock. So only the first few do. The others
 //! pause for the time that those ahead of them need at least, and stop watching the log meanwhile.
 //!
-//! No waiter depends on another. If the queue has not moved during its pause, it looks at the key,
-//! so a stopped or dead waiter costs those behind it one [`SHORTEST_TURN`].
+//! No waiter depends on another. If the queue has not moved during its pause, it looks at the key.
+//! And it moves up whenever the key changes hands, so stopped or dead waiters cannot keep it back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +15,8 @@ use rusqlite::TransactionBehavior::{Deferred, Immediate};
 
 use super::log_watch::{LogWatch, WaitCanceller};
 use super::store::SqliteStore;
-use super::transaction::SQL;
-use crate::lock::{Demand, Key, Owner, Terms, Waiter};
+use super::transaction::{SQL, Transaction};
+use crate::lock::{Demand, Key, Owner, Row, Terms, Token, Waiter};
 use crate::store::contract::Waiters;
 use crate::store::queue::QueueStep;
 use crate::store::sql::{Result, Tables};
@@ -38,8 +38,7 @@ pub(super) struct FileQueue {
     cancelled: Option<Arc<EventFd>>,
     /// When the waiter last updated its row.
     shown_at: Option<Tick>,
-    /// How many earlier waiters wanted the same as this one, when it last counted them.
-    rivals: usize,
+    rivals: Rivals,
 }
 
 impl FileQueue {
@@ -51,7 +50,7 @@ impl FileQueue {
                 .ok()
                 .map(Arc::new),
             shown_at: None,
-            rivals: 0,
+            rivals: Rivals::UNCOUNTED,
         }
     }
 
@@ -95,20 +94,20 @@ impl SqliteStore {
             return Ok(None);
         }
 
-        let all = self.transact(Immediate, |tx| {
+        let (all, rivals) = self.transact(Immediate, |tx| {
             let boot_id = ("boot_id", SQL.text_literal(&tx.file.boot_id));
             tx.write(&SQL.upsert_waiter_sql(waiter, Some(boot_id)))?;
-            tx.waiters(Some(&waiter.key))
+            Ok((tx.waiters(Some(&waiter.key))?, Rivals::read(tx, waiter)?))
         })?;
         self.queue.shown_at = Some(clock::now());
-        self.queue.rivals = count_rivals(&waiter.id, all.iter().map(|other| &other.id));
+        self.queue.rivals.update(rivals);
         Ok(Some(Place::in_queue(waiter, &all)))
     }
 
     /// Pauses for as long as the waiter is far back in a queue that moves, until `end` at most.
     fn let_rivals_go_first(&mut self, waiter: &Waiter, end: Tick) -> Result<()> {
         loop {
-            let before = self.queue.rivals;
+            let before = self.queue.rivals.count;
             let pause =
                 pause_behind(before, waiter.id.demand(), self.queue.terms).min(end - clock::now());
             let Some(watch) = &mut self.queue.watch else {
@@ -118,24 +117,57 @@ impl SqliteStore {
                 return Ok(());
             }
 
-            let which = SQL.is_waiting_sql(Some(&waiter.key));
-            let query = format!("SELECT waiter_id FROM dblock_waiter WHERE {which} ORDER BY place");
-            let all = self.transact(Deferred, |tx| {
-                tx.scan(&query, "", usize::MAX, |row| {
-                    Ok(Some(Owner::from_store(row.text("waiter_id")?)))
-                })
-            })?;
-            self.queue.rivals = count_rivals(&waiter.id, &all);
-            if self.queue.rivals >= before {
+            let rivals = self.transact(Deferred, |tx| Rivals::read(tx, waiter))?;
+            self.queue.rivals.update(rivals);
+            if self.queue.rivals.count == before {
                 return Ok(());
             }
         }
     }
 }
 
-fn count_rivals<'a>(waiter: &Owner, queue: impl IntoIterator<Item = &'a Owner>) -> usize {
+/// The earlier waiters that want the same as this one.
+#[derive(Clone, Copy, Debug)]
+struct Rivals {
+    /// How many turns the waiter still leaves to them.
+    count: usize,
+    /// The token of the latest holder that it has seen.
+    latest_grant: Option<Token>,
+}
+
+impl Rivals {
+    const UNCOUNTED: Self = Self {
+        count: usize::MAX,
+        latest_grant: None,
+    };
+
+    fn read(tx: &Transaction<'_>, waiter: &Waiter) -> Result<Self> {
+        let which = SQL.is_waiting_sql(Some(&waiter.key));
+        let query = format!("SELECT waiter_id FROM dblock_waiter WHERE {which} ORDER BY place");
+        let queue = tx.scan(&query, "", usize::MAX, |row| {
+            Ok(Some(Owner::from_store(row.text("waiter_id")?)))
+        })?;
+        let holders = tx.rows(Some(&waiter.key), Row::holder)?;
+        Ok(Self {
+            count: count_rivals(&waiter.id, &queue),
+            latest_grant: holders.iter().map(|holder| holder.grant.token).max(),
+        })
+    }
+
+    /// A grant uses up a turn even if no rival got it. Otherwise a waiter behind dead ones would
+    /// lose each race against callers that don't pause.
+    fn update(&mut self, read: Self) {
+        let has_changed_hands =
+            self.latest_grant.is_some() && read.latest_grant > self.latest_grant;
+        let turns_left = self.count.saturating_sub(has_changed_hands.into());
+        self.count = read.count.min(turns_left);
+        self.latest_grant = read.latest_grant.max(self.latest_grant);
+    }
+}
+
+fn count_rivals(waiter: &Owner, queue: &[Owner]) -> usize {
     let demand = waiter.demand();
-    let ahead = queue.into_iter().take_while(|other| *other != waiter);
+    let ahead = queue.iter().take_while(|other| *other != waiter);
     ahead.filter(|other| other.demand() == demand).count()
 }
 
@@ -172,6 +204,28 @@ mod tests {
             };
             let pause = pause_behind(rivals, demand, terms);
             assert_eq!(pause, SHORTEST_TURN * turns, "{rivals} for {demand:?}");
+        }
+    }
+
+    #[test]
+    fn a_waiter_moves_up_with_each_grant_although_its_rivals_stay() {
+        let mut rivals = Rivals::UNCOUNTED;
+        for (listed, token, turns_left, why) in [
+            (5, Some(1), 5, "the first count"),
+            (5, Some(1), 5, "a renewal"),
+            (5, None, 5, "a release"),
+            (5, Some(2), 4, "a grant, whose waiter is still listed"),
+            (4, Some(2), 4, "that waiter has left"),
+            (4, Some(3), 3, "a grant to somebody else"),
+            (4, Some(7), 2, "another one"),
+            (0, Some(7), 0, "all have given up"),
+            (0, Some(8), 0, "a grant at the front"),
+        ] {
+            rivals.update(Rivals {
+                count: listed,
+                latest_grant: token.map(Token),
+            });
+            assert_eq!(rivals.count, turns_left, "{why}");
         }
     }
 
