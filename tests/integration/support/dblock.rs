@@ -256,7 +256,7 @@ impl Call {
                 "{left:?} is left behind in {name}: {facts}"
             );
         }
-        let stdout = self.scratch.written("stdout");
+        let stdout = without_erased_text(&self.scratch.written("stdout"));
         let stderr = String::from_utf8_lossy(&self.scratch.written("stderr")).into_owned();
         Output {
             status,
@@ -266,6 +266,19 @@ impl Call {
             facts,
         }
     }
+}
+
+/// Drops what a terminal no longer shows. Whether a progress line appears depends on the machine's load.
+fn without_erased_text(output: &[u8]) -> Vec<u8> {
+    const ERASE_LINE: &[u8] = b"\r\x1b[2K";
+
+    let lines = output.split_inclusive(|byte| *byte == b'\n');
+    let visible = lines.flat_map(|line| {
+        let mut windows = line.windows(ERASE_LINE.len());
+        let erased = windows.rposition(|window| window == ERASE_LINE);
+        &line[erased.map_or(0, |start| start + ERASE_LINE.len())..]
+    });
+    visible.copied().collect()
 }
 
 /// The result of a call. Each method checks one thing, and fails with the full details.
