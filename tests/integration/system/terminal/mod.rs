@@ -13,7 +13,9 @@ use crate::support::jobs::{perl, quoted};
 use crate::support::process::Process;
 use crate::support::process_marks::MarkedProcesses;
 use crate::support::proxy::Proxy;
-use crate::support::pty::{BASH, CTRL_BACKSLASH, CTRL_C, CTRL_D, CTRL_Z, DASH, Terminal};
+use crate::support::pty::{
+    BASH, CTRL_BACKSLASH, CTRL_C, CTRL_D, CTRL_Z, DASH, Terminal, session_of,
+};
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, wait};
 
@@ -1033,7 +1035,13 @@ fn an_end_in_the_background_takes_the_foreground_from_nobody() {
         let go = session.store.file("go");
         let run = session.run("", &waiting(&[&go]));
         // Writing from the background would stop the job.
-        session.terminal.command(&format!("{run} >/dev/null &"));
+        let started = session.terminal.command(&format!("{run} >/dev/null &"));
+        let (_, pid) = started.split_once("[1] ").expect("the shell names the job");
+        let pid = pid
+            .split_whitespace()
+            .next()
+            .and_then(|pid| pid.parse().ok());
+        let pid = pid.expect("a pid");
         wait::until("the grant", || match session.store.rows("k").len() {
             1 => Ok(()),
             _ => Err(session.terminal.facts()),
@@ -1043,6 +1051,10 @@ fn an_end_in_the_background_takes_the_foreground_from_nobody() {
         let foreground = session.terminal.foreground();
         fs::write(&go, "").expect("the file can be made");
         session.processes.vanishes();
+        // A process loses its mark before it has finished exiting.
+        wait::until("the shell to reap dblock", || {
+            wait::check(session_of(pid).is_none(), session.terminal.facts())
+        });
         assert_eq!(session.terminal.foreground(), foreground, "after {tostop}");
         session.terminal.key(CTRL_C);
         // The shell reports the job at its next prompt.
