@@ -16,7 +16,6 @@ mod vocabulary;
 
 use std::time::Duration;
 
-use self::release::FAILURES_BEFORE_NOTE;
 pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Note, RunPlan, Survivors};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
@@ -59,6 +58,8 @@ const A_DAY: Duration = Duration::from_secs(86_400);
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after the job's first process exits to report leftovers that still hold the lock.
 const REPORT_LEFTOVERS_AFTER: Duration = Duration::from_secs(5);
+/// How many attempts to record a success fail before the user is told that dblock keeps trying.
+const FAILURES_BEFORE_NOTE: u32 = 2;
 
 #[derive(Clone, Debug, Hash)]
 enum RunPhase {

@@ -1,14 +1,11 @@
 //! The release at the end of a run: how long to retry it, and what to say if it fails. Pure.
 
-use super::{Action, Note, RunPhase, Supervisor};
+use super::{Action, FAILURES_BEFORE_NOTE, Note, RunPhase, Supervisor};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lease::hold::ReleaseReason;
 use crate::store::End;
 use crate::system::clock::Tick;
-
-/// How many attempts to record a success fail before the user is told that dblock keeps trying.
-pub(super) const FAILURES_BEFORE_NOTE: u32 = 2;
 
 impl Supervisor {
     /// The job is over: releases the lease.

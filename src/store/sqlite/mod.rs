@@ -13,7 +13,7 @@
 //! | `locks.rs`, `history.rs` | what these tables need beyond `store/sql` |
 //! | `schema.rs` | the tables and their upgrades |
 //! | `open.rs`, `file.rs` | opening a file whose locks exclude all of its users |
-//! | `queue.rs`, `log_watch.rs` | when a waiter looks at its key, and what wakes it |
+//! | `waiters.rs`, `queue.rs`, `log_watch.rs` | waiting: when a waiter looks at its key, and what wakes it |
 //! | `error.rs` | the meaning of errors |
 
 mod endpoint;
@@ -27,5 +27,6 @@ mod queue;
 mod schema;
 mod store;
 mod transaction;
+mod waiters;
 
 pub(super) use endpoint::DRIVER;

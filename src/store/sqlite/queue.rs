@@ -1,4 +1,4 @@
-//! Waiting for a key in the lock file.
+//! When a waiter looks at its key in the lock file.
 //!
 //! Whoever looks first gets a free key, and any write may have freed it. If all waiters looked after
 //! each write, they would keep the winner from the write lock. So only the first few do. The others
@@ -11,17 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use rusqlite::TransactionBehavior::{Deferred, Immediate};
 
 use super::log_watch::{LogWatch, WaitCanceller};
-use super::store::SqliteStore;
 use super::transaction::{SQL, Transaction};
-use crate::lock::{Demand, Key, Owner, Row, Terms, Token, Waiter};
-use crate::store::contract::Waiters;
-use crate::store::queue::QueueStep;
-use crate::store::sql::{Result, Tables};
-use crate::store::{Canceller, Place, WAITER_FORGOTTEN};
-use crate::system::clock::{self, Tick};
+use crate::lock::{Demand, Owner, Row, Terms, Token, Waiter};
+use crate::store::Canceller;
+use crate::store::sql::Result;
+use crate::system::clock::Tick;
 
 /// How many waiters for each slot look after every write.
 const EAGER_WAITERS: usize = 2;
@@ -35,10 +31,10 @@ pub(super) struct FileQueue {
     pub(super) terms: Terms,
     pub(super) watch: Option<LogWatch>,
     /// Cancels a wait.
-    cancelled: Option<Arc<EventFd>>,
+    pub(super) cancelled: Option<Arc<EventFd>>,
     /// When the waiter last updated its row.
-    shown_at: Option<Tick>,
-    rivals: Rivals,
+    pub(super) shown_at: Option<Tick>,
+    pub(super) rivals: Rivals,
 }
 
 impl FileQueue {
@@ -59,78 +55,11 @@ impl FileQueue {
     }
 }
 
-impl Waiters for SqliteStore {
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
-        let place = self.update_waiter(waiter)?;
-        if let Some(watch) = &self.queue.watch {
-            let limit = limit.min(WAITER_FORGOTTEN / 3);
-            let end = clock::now() + limit;
-            watch.wait(limit);
-            let outcome = self.let_rivals_go_first(waiter, end);
-            self.queue.watch = self.queue.watch.take().and_then(LogWatch::resumed);
-            outcome?;
-        } else if let (Some(log), Some(cancelled)) = (self.log_path(), &self.queue.cancelled) {
-            // A new watch has missed earlier writes, so the caller checks the key first.
-            self.queue.watch = LogWatch::new(log, cancelled.clone());
-        }
-
-        Ok(QueueStep::Unordered {
-            place,
-            must_poll: self.queue.watch.is_none(),
-        })
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.write_if_exists(Vec::new(), |tx| tx.waiters(key))
-    }
-}
-
-impl SqliteStore {
-    /// Updates the waiter's row, unless it did so recently, because a write wakes the others.
-    fn update_waiter(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
-        if let Some(shown_at) = self.queue.shown_at
-            && clock::now() - shown_at < WAITER_FORGOTTEN / 9
-        {
-            return Ok(None);
-        }
-
-        let (all, rivals) = self.transact(Immediate, |tx| {
-            let boot_id = ("boot_id", SQL.text_literal(&tx.file.boot_id));
-            tx.write(&SQL.upsert_waiter_sql(waiter, Some(boot_id)))?;
-            Ok((tx.waiters(Some(&waiter.key))?, Rivals::read(tx, waiter)?))
-        })?;
-        self.queue.shown_at = Some(clock::now());
-        self.queue.rivals.update(rivals);
-        Ok(Some(Place::in_queue(waiter, &all)))
-    }
-
-    /// Pauses for as long as the waiter is far back in a queue that moves, until `end` at most.
-    fn let_rivals_go_first(&mut self, waiter: &Waiter, end: Tick) -> Result<()> {
-        loop {
-            let before = self.queue.rivals.count;
-            let pause =
-                pause_behind(before, waiter.id.demand(), self.queue.terms).min(end - clock::now());
-            let Some(watch) = &mut self.queue.watch else {
-                return Ok(());
-            };
-            if pause.is_zero() || !watch.pause(pause) {
-                return Ok(());
-            }
-
-            let rivals = self.transact(Deferred, |tx| Rivals::read(tx, waiter))?;
-            self.queue.rivals.update(rivals);
-            if self.queue.rivals.count == before {
-                return Ok(());
-            }
-        }
-    }
-}
-
 /// The earlier waiters that want the same as this one.
 #[derive(Clone, Copy, Debug)]
-struct Rivals {
+pub(super) struct Rivals {
     /// How many turns the waiter still leaves to them.
-    count: usize,
+    pub(super) count: usize,
     /// The token of the latest holder that it has seen.
     latest_grant: Option<Token>,
 }
@@ -141,7 +70,7 @@ impl Rivals {
         latest_grant: None,
     };
 
-    fn read(tx: &Transaction<'_>, waiter: &Waiter) -> Result<Self> {
+    pub(super) fn read(tx: &Transaction<'_>, waiter: &Waiter) -> Result<Self> {
         let which = SQL.is_waiting_sql(Some(&waiter.key));
         let query = format!("SELECT waiter_id FROM dblock_waiter WHERE {which} ORDER BY place");
         let queue = tx.scan(&query, "", usize::MAX, |row| {
@@ -156,7 +85,7 @@ impl Rivals {
 
     /// A grant uses up a turn even if no rival got it. Otherwise a waiter behind dead ones would
     /// lose each race against callers that don't pause.
-    fn update(&mut self, read: Self) {
+    pub(super) fn update(&mut self, read: Self) {
         let has_changed_hands =
             self.latest_grant.is_some() && read.latest_grant > self.latest_grant;
         let turns_left = self.count.saturating_sub(has_changed_hands.into());
@@ -172,7 +101,7 @@ fn count_rivals(waiter: &Owner, queue: &[Owner]) -> usize {
 }
 
 /// Returns how long a waiter leaves the key to its rivals after a write.
-fn pause_behind(rivals: usize, demand: Demand, terms: Terms) -> Duration {
+pub(super) fn pause_behind(rivals: usize, demand: Demand, terms: Terms) -> Duration {
     let turns_ahead = match demand {
         Demand::Shared => 0,
         Demand::Slot(_) => rivals,
