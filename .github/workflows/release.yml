@@ -1,8 +1,11 @@
 # Tests a tag such as v1.2.3, builds and attests its packages, attaches them to its release, and pushes an image.
+# Started by hand, it is a rehearsal: it skips the three steps that publish something, and leaves the
+# packages as artifacts.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 permissions: {}
 
 jobs:
@@ -28,6 +31,9 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
+    # The same image as in test.yml, so that the packages come from the compiler that was tested.
+    container:
+      image: rust:1.95-bookworm
     permissions:
       contents: read
     steps:
@@ -35,16 +41,19 @@ jobs:
         with:
           persist-credentials: false
       - name: The tag is the version in Cargo.toml
+        if: github.event_name == 'push'
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: |
-          sudo apt-get update
-          sudo apt-get install -y musl-tools rpm
+          # The workspace belongs to the runner's user, not to root.
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update
+          apt-get install -y --no-install-recommends musl-tools rpm
           rustup target add "$(uname -m)-unknown-linux-musl"
       - run: packaging/build
       - name: The package installs and runs a job
         run: |
-          sudo apt-get install -y ./target/packages/*.deb
-          sudo dblock run --local --key hello -- true
+          apt-get install -y ./target/packages/*.deb
+          dblock run --local --key hello -- true
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: packages-${{ runner.arch }}
@@ -73,11 +82,13 @@ jobs:
           sha256sum --check SHA256SUMS
       # GitHub attests for a private repository only on its Enterprise Cloud plan, and a workflow cannot
       # ask for the plan. So there the release goes on without. In a public one, a failure stops it.
-      - uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+      - if: github.event_name == 'push'
+        uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
         continue-on-error: ${{ github.event.repository.private }}
         with:
           subject-checksums: packages/SHA256SUMS
-      - run: |
+      - if: github.event_name == 'push'
+        run: |
           case $GITHUB_REF_NAME in *-*) set -- --prerelease ;; esac
           gh release create "$GITHUB_REF_NAME" --verify-tag "$@" --notes "See CHANGELOG.md." packages/*
         env:
@@ -105,7 +116,7 @@ jobs:
           path: built
       - name: Build the image from the released programs
         run: |
-          version=${GITHUB_REF_NAME#v}
+          version=$(sed -n '/^version = /{s/.*"\(.*\)"/\1/p;q}' Cargo.toml)
           for pair in x86_64:amd64 aarch64:arm64; do
             machine=${pair%:*}
             mkdir "$machine"
@@ -116,13 +127,17 @@ jobs:
               --label "org.opencontainers.image.version=$version" \
               --file packaging/Dockerfile "$machine/bin"
           done
-      - name: Push it
+      - name: Log in to the registry
         run: |
           : "${PASSWORD:?set the secret REGISTRY_PASSWORD, or the variable REGISTRY_IS_GITHUB}"
           buildah login --username "$LOGIN" --password-stdin "$REGISTRY" <<<"$PASSWORD"
-          buildah manifest push --all dblock "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
         env:
           REGISTRY: ${{ vars.REGISTRY }}
           LOGIN: ${{ vars.REGISTRY_USER || github.actor }}
           # The workflow's own token must not go to somebody else's registry.
           PASSWORD: ${{ secrets.REGISTRY_PASSWORD || (vars.REGISTRY_IS_GITHUB == 'true' && github.token) || '' }}
+      - name: Push the image
+        if: github.event_name == 'push'
+        run: buildah manifest push --all dblock "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+        env:
+          REGISTRY: ${{ vars.REGISTRY }}

@@ -30,7 +30,7 @@ jobs:
     # The tests take their servers from Debian. As the runner's own user, they would skip
     # everything that mounts, switches users or creates namespaces.
     container:
-      # A pinned Rust version, so that a new lint does not fail an unrelated change.
+      # A pinned Rust version, so that a new lint does not fail an unrelated change. release.yml has the same.
       image: rust:1.95-bookworm
       # --init reaps the orphans of killed jobs. tests/run keeps the servers' data in /dev/shm.
       options: --privileged --init --shm-size 6g
@@ -62,6 +62,11 @@ jobs:
           rustup component add clippy rustfmt
       - if: matrix.part != 'long'
         run: .ci/run ${{ matrix.part }}
-      # tests/matrix, which tests/long calls, starts MySQL only on x86-64.
+      # tests/matrix, which tests/long calls, starts MySQL only on x86-64. It gets 8.0 with micromamba.
+      - if: matrix.part == 'long' && runner.arch == 'X64'
+        uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
+        with:
+          init-shell: none
+          post-cleanup: none
       - if: matrix.part == 'long'
         run: ${{ runner.arch == 'X64' && 'tests/long' || 'tests/run --long' }}

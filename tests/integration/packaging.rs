@@ -113,3 +113,26 @@ fn a_private_repository_is_released_without_an_attestation() {
     let (step, _) = rest.split_once("\n      - ").expect("a step after it");
     assert!(step.contains("continue-on-error: ${{ github.event.repository.private }}"));
 }
+
+#[test]
+fn a_release_that_is_started_by_hand_publishes_nothing() {
+    let workflow = read(".github/workflows/release.yml");
+    assert!(workflow.contains("\n  workflow_dispatch:"));
+
+    for publication in ["actions/attest-", "gh release ", "buildah manifest push "] {
+        let mut steps = workflow.split("\n      - ");
+        let step = steps.find(|step| step.contains(publication));
+        let step = step.expect(publication);
+        assert!(step.contains("if: github.event_name == 'push'\n"), "{step}");
+    }
+}
+
+#[test]
+fn the_packages_are_built_with_the_rust_of_the_tests() {
+    let [tests, release] = ["test", "release"].map(|name| {
+        let workflow = read(&format!(".github/workflows/{name}.yml"));
+        let (_, rest) = workflow.split_once("image: rust:").expect("an image");
+        rest.lines().next().expect("a version").to_owned()
+    });
+    assert_eq!(release, tests);
+}

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::thread;
 use std::time::Duration;
 
+use nix::libc;
 use nix::unistd::geteuid;
 
 use crate::support::assert_promise;
@@ -204,17 +205,16 @@ fn the_first_process_leaves_no_zombies() {
 /// If seccomp forbids pidfds, processes outside the job's group are still asked to stop.
 #[test]
 fn processes_are_signalled_despite_a_seccomp_filter() {
-    // seccomp(2): pidfd_open (434 on every architecture) fails with EPERM.
+    // seccomp(2): pidfd_open (434 on every architecture) fails with EPERM. The first argument is the
+    // number of prctl(2), which differs between architectures.
     const FORBID: &str = r#"
+        my $prctl = shift;
         my $filter = pack('(SCCL)*', 0x20, 0, 0, 0, 0x15, 0, 1, 434, 0x06, 0, 0, 0x00050001,
                           0x06, 0, 0, 0x7fff0000);
         my $program = pack('S x6 P', 4, $filter);
-        syscall(157, 38, 1, 0, 0, 0) == 0 or die "no_new_privs: $!";
-        syscall(157, 22, 2, $program) == 0 or die "seccomp: $!";
+        syscall($prctl, 38, 1, 0, 0, 0) == 0 or die "no_new_privs: $!";
+        syscall($prctl, 22, 2, $program) == 0 or die "seccomp: $!";
         exec @ARGV or die;"#;
-    if !cfg!(target_arch = "x86_64") {
-        return skipped("the number of prctl(2) is that of x86-64");
-    }
     let store = TestStore::embedded();
     let received = store.file("heard");
     let job = format!(
@@ -223,8 +223,9 @@ fn processes_are_signalled_despite_a_seccomp_filter() {
         received.display()
     );
     let call = store.shell(&format!(
-        "exec perl -e {} dblock run --key k --timeout 1s -- sh -c {}",
+        "exec perl -e {} {} dblock run --key k --timeout 1s -- sh -c {}",
         quoted(FORBID),
+        libc::SYS_prctl,
         quoted(&job)
     ));
     call.run().code(124);
