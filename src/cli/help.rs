@@ -65,7 +65,7 @@ const GROUPS: &[(&str, &[&str])] = &[
 
 /// The options that `dblock run -h` shows. With them it has to fit on a screen of 80 by 40.
 const COMMON_RUN_OPTIONS: &str =
-    "key ttl wait every tries at-most-once timeout on-failure keep-output";
+    "key every ttl wait tries at-most-once timeout on-failure keep-output";
 
 /// The options of `dblock run --help`, by what the reader wants. The others follow under the headings
 /// that they have in the man page.

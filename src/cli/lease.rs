@@ -70,7 +70,13 @@ pub(crate) enum WakeArg {
     Poll,
 }
 
+// The help of `LockArgs` is written for `run`, which has more options and other default TTLs.
 #[derive(Debug, Args)]
+#[command(mut_arg("ttl", |ttl| ttl
+    .help("Length of the lease, 1s to 30d; a bare number is seconds")
+    .long_help(None)))]
+#[command(mut_arg("no_wait", |no_wait| no_wait.help("Give up at once if the key is busy; the default")))]
+#[command(mut_arg("wait", |wait| wait.long_help(None)))]
 pub(crate) struct AcquireOptions {
     #[command(flatten)]
     pub lock: LockArgs,

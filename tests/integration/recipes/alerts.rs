@@ -351,6 +351,10 @@ fn watcher_is_pinged_unless_the_line_could_not_notify() {
     let (output, request, _) = service.serve(host.call(&line), "200 OK");
     output.code(0).quiet().stdout("");
     assert_eq!(request, "GET /your-uuid HTTP/1.1");
+    for text in ["OK (rate limited)", "OK (rate-limited)"] {
+        let limited = service.refuse(host.call(&line), "200 OK", text);
+        limited.code(0).quiet().stdout("");
+    }
     for (status, text) in [("200 OK", "OK (not found)"), ("302 Found", "")] {
         let refused = service.refuse(host.call(&line), status, text);
         refused.code(1).stdout("ping refused\n");

@@ -90,7 +90,7 @@ fn a_number_is_not_green_without_data() {
     }
 }
 
-/// Returns the metrics of a fleet with a failing job, a slow one and a missing host.
+/// Returns the metrics of a fleet with a failing job, a slow one, a paused one and a missing host.
 fn metrics_of_a_troubled_fleet() -> String {
     let fleet = Fleet::embedded();
     let start = |host: &str, key: &str, job: &str| {
@@ -103,6 +103,8 @@ fn metrics_of_a_troubled_fleet() -> String {
     fleet.at_moment(Timestamp::now());
     start("web-1", "report", "sleep 1");
     start("web-1", "backup", "false");
+    start("web-1", "paused", "true");
+    fleet.dblock("block paused --for 1d").code(0);
     fleet.at_moment(Timestamp::now() + SignedDuration::from_mins(90));
     fleet.dblock("metrics").code(0).text().to_owned()
 }
@@ -199,5 +201,14 @@ fn every_query_returns_data_from_prometheus_unless_the_file_is_stale() {
                 );
             }
         }
+    }
+
+    // All three jobs are overdue, but one of them on purpose.
+    assert_eq!(metrics.matches("\ndblock_key_trouble{").count(), 3);
+    let problems = &dashboard()["panels"][0]["targets"][0]["expr"];
+    let problems = problems.as_str().expect("a query");
+    for (stores, count) in [("staging", "2"), (".*", "4")] {
+        let answer = query(&problems.replace("$env", stores));
+        assert_eq!(answer["data"]["result"][0]["value"][1], count, "{metrics}");
     }
 }

@@ -256,7 +256,8 @@ fn slow_whenever() {
     };
     site.configure();
 
-    deploy(schedule);
+    // The alerts have to reach cron's mail even if the application logs its jobs' output.
+    deploy(&format!("set :output, '/tmp/app.log'\n{schedule}"));
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");

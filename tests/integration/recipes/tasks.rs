@@ -2,7 +2,7 @@
 
 use super::morning::Morning;
 use super::screen::{is_like, session};
-use super::{Host, recipe_in};
+use super::{Host, inline_code, recipe_in};
 use crate::support::host_names::may_name_hosts;
 use crate::support::wait;
 
@@ -92,6 +92,23 @@ fn each_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
     assert_eq!(end.matches(": RECOVERED").count(), 2, "{end}");
     assert_eq!(round(), "");
     host.call("dblock status --check").run().code(0);
+}
+
+#[test]
+fn a_test_alert_reaches_an_entry_with_a_pattern() {
+    let host = Host::new(&[]);
+    let [fail, retire] = recipe_in(PAGE, "Send a test alert")[..] else {
+        panic!("two commands are expected");
+    };
+    let entry = format!("dblock alert {}", inline_code(PAGE, "--match 'invoices"));
+    let name = inline_code(PAGE, "invoices-");
+
+    for (command, status, news) in [(fail, 1, ": FAILING"), (retire, 0, ": RECOVERED")] {
+        let command = command.replace("test-alert", name);
+        host.call(&command).run().code(status);
+        let round = host.call(&entry).run().code(0);
+        assert!(round.text().contains(news), "{round:?}");
+    }
 }
 
 #[test]
