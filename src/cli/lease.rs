@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, ValueEnum};
 
 use super::values::{
     parse_exit_status, parse_key, parse_slots, parse_ttl, parse_up_to_a_month, parse_up_to_a_year,
@@ -70,13 +70,8 @@ pub(crate) enum WakeArg {
     Poll,
 }
 
-// The help of `LockArgs` is written for `run`, which has more options and other default TTLs.
 #[derive(Debug, Args)]
-#[command(mut_arg("ttl", |ttl| ttl
-    .help("Length of the lease, 1s to 30d; a bare number is seconds")
-    .long_help(None)))]
-#[command(mut_arg("no_wait", |no_wait| no_wait.help("Give up at once if the key is busy; the default")))]
-#[command(mut_arg("wait", |wait| wait.long_help(None)))]
+#[command(mut_args(with_help_for_acquire))]
 pub(crate) struct AcquireOptions {
     #[command(flatten)]
     pub lock: LockArgs,
@@ -99,6 +94,19 @@ pub(crate) struct AcquireOptions {
         help_heading = "Lock"
     )]
     pub on_lost: Option<OsString>,
+}
+
+/// Replaces the parts of the help of [`LockArgs`] that hold only for `run`, which has more options
+/// and other default TTLs.
+fn with_help_for_acquire(option: Arg) -> Arg {
+    match option.get_long() {
+        Some("ttl") => option
+            .help("Length of the lease, 1s to 30d; a bare number is seconds")
+            .long_help(None),
+        Some("no-wait") => option.help("Give up at once if the key is busy; the default"),
+        Some("wait") => option.long_help(None),
+        _ => option,
+    }
 }
 
 /// To kill(2), zero and negative numbers mean groups of processes.

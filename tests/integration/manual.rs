@@ -162,7 +162,8 @@ fn the_first_crontab_entry_of_each_page_is_the_standard_one() {
     let is_entry = |line: &&str| {
         line.starts_with(|first: char| first.is_ascii_digit()) && line.contains(" dblock run ")
     };
-    for (page, text) in guides() {
+    // Readers copy the first entry, so on the page about `--at-most-once` it has that option.
+    for (page, text) in guides().filter(|(page, _)| !page.ends_with("at-most-once.md")) {
         if let Some(entry) = text.lines().find(is_entry) {
             assert!(
                 entry.ends_with(&standard_entry()),
@@ -192,5 +193,21 @@ fn the_help_has_the_standard_entry_and_explains_its_options() {
     {
         let (_, options) = short_help.split_once("Usage:").expect("a usage line");
         assert!(options.contains(&format!(" {option} ")), "{option}");
+    }
+}
+
+#[test]
+fn the_short_help_of_run_shows_every_before_ttl() {
+    let help = Dblock::unconfigured().args(["run", "-h"]).run().code(0);
+    let (before_ttl, _) = help.text().split_once("--ttl <D>").expect("the option");
+    assert!(before_ttl.contains("--every <WHEN>"), "{help:?}");
+}
+
+#[test]
+fn the_help_of_acquire_names_no_option_that_only_run_has() {
+    let call = Dblock::unconfigured().args(["acquire", "--help"]);
+    let help = call.run().code(0);
+    for option in ["--every", "--grace", "--once ", "--service", "another run"] {
+        assert!(!help.text().contains(option), "{option}: {help:?}");
     }
 }
