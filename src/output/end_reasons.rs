@@ -60,12 +60,27 @@ pub(crate) fn explain_cut_short_despite_exit_0(key: &Key) -> String {
 
 /// Explains why a script that has ended well is no success.
 pub(crate) fn explain_failed_step(key: &Key, step: &FailedStep) -> String {
+    format!(
+        "the job under \"{key}\"{STEP_FAILED}{}",
+        describe_step(step)
+    )
+}
+
+/// Warns of a failed step that does not fail the run. The history does not store this.
+pub(crate) fn warn_of_failed_step(key: &Key, step: &FailedStep) -> String {
+    format!(
+        "warning: the job under \"{key}\" counts as done, but its step {}; \
+         check whether it has left work undone",
+        describe_step(step)
+    )
+}
+
+fn describe_step(step: &FailedStep) -> String {
     let name = without_passwords(&step.name);
-    let what = match step.failure {
-        Failure::Exited(status) => format!("{EXITED_WITH}{status}"),
-        Failure::Redirection => NOT_REDIRECTED.to_owned(),
-    };
-    format!("the job under \"{key}\"{STEP_FAILED}{name}{what}")
+    match step.failure {
+        Failure::Exited(status) => format!("{name}{EXITED_WITH}{status}"),
+        Failure::Redirection => format!("{name}{NOT_REDIRECTED}"),
+    }
 }
 
 /// Returns the step that a stored reason blames, if [`explain_failed_step`] has written it.

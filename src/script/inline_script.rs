@@ -3,13 +3,15 @@
 //! A remark of `--check` may rest on a guess, but a change to a run may not. So this accepts only
 //! the options and the syntax that `shell.rs` reads as the shells do.
 
-use super::shell::{self, ShellToken, TokenKind, redirects_as_in_bash};
+use super::lines;
+use super::obstacle::Obstacle;
+use super::shell::{ShellToken, TokenKind, redirects_as_in_bash};
 use super::steps::{ShellCall, is_among, launched_command};
 
 const SHELLS: &str = "ash bash dash sh";
 
 /// These start their command as the same user, and do not care about its arguments.
-const PLAIN_LAUNCHERS: &str = "env exec flock ionice nice timeout";
+const PLAIN_LAUNCHERS: &str = "chrt env exec flock ionice nice nohup stdbuf taskset timeout";
 
 /// The options that affect neither how a script is parsed, nor whether it may write to a file.
 const KNOWN_FLAGS: &str = "Cacefloux";
@@ -18,6 +20,7 @@ const KNOWN_OPTION_NAMES: &str = "allexport errexit noclobber noglob nounset pip
 
 /// These limits keep the analysis quick, and a wrapped script short enough for one argument.
 const BYTES_MAX: usize = 16 << 10;
+/// A newline between two commands counts as an operator.
 const OPERATORS_MAX: usize = 128;
 
 pub(crate) struct InlineScript<'a> {
@@ -123,32 +126,39 @@ impl<'a> InlineScript<'a> {
         file_name(self.shell) == "bash"
     }
 
+    pub(crate) fn has_several_lines(&self) -> bool {
+        lines::has_several_lines(self.text)
+    }
+
     /// Returns the script's tokens, unless the shell may split it in another way.
-    pub(crate) fn tokens(&self, is_dash: &dyn Fn(&str) -> bool) -> Option<Vec<ShellToken>> {
-        let text = self.text.trim_end_matches('\n');
+    pub(crate) fn tokens(
+        &self,
+        is_dash: &dyn Fn(&str) -> bool,
+    ) -> Result<Vec<ShellToken>, Obstacle> {
+        let text = self.text;
+        if text.trim_end_matches('\n').len() > BYTES_MAX {
+            return Err(Obstacle::TooLong);
+        }
         // Within bash's `$'…'`, a backslash escapes a quote.
-        let has_escaped_quote = text.contains("$'") && text.contains("\\'");
-        if text.len() > BYTES_MAX || text.contains('\n') || text.contains("$[") || has_escaped_quote
-        {
-            return None;
+        if text.contains("$'") && text.contains("\\'") {
+            return Err(Obstacle::EscapedQuote);
         }
 
-        let tokens = shell::tokenize(text)?;
-        let has_here_document = tokens
-            .iter()
-            .any(|token| token.kind == TokenKind::Redirection && token.text == "<<");
+        let tokens = lines::tokenize(text)?;
         let has_arithmetic = tokens
             .iter()
             .any(|token| token.is_control() && text[token.span.start..].starts_with("(("));
-        let operators = tokens.iter().filter(|token| !token.is_word()).count();
-        if has_here_document || has_arithmetic || operators > OPERATORS_MAX {
-            return None;
+        if has_arithmetic || text.contains("$[") {
+            return Err(Obstacle::Arithmetic);
+        }
+        if tokens.iter().filter(|token| !token.is_word()).count() > OPERATORS_MAX {
+            return Err(Obstacle::TooManyOperators);
         }
 
         if tokens.iter().any(redirects_as_in_bash) && is_dash(self.shell) {
-            return Some(tokens.into_iter().flat_map(read_as_in_dash).collect());
+            return Ok(tokens.into_iter().flat_map(read_as_in_dash).collect());
         }
-        Some(tokens)
+        Ok(tokens)
     }
 }
 

@@ -11,6 +11,12 @@ const OPERATORS: [&str; 20] = [
     ">", "<", "(", ")",
 ];
 
+/// The control operator that ends a line of a script.
+pub(super) const NEWLINE: &str = "\n";
+
+/// Joins two lines of a script.
+pub(super) const CONTINUATION: &str = "\\\n";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ShellToken {
     pub span: Range<usize>,
@@ -134,6 +140,8 @@ pub(super) fn is_constant(source: &str) -> bool {
 }
 
 /// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.
+///
+/// This is for one line, and generated keys depend on it. `lines.rs` reads whole scripts.
 pub(crate) fn tokenize(command: &str) -> Option<Vec<ShellToken>> {
     let mut tokens = Vec::new();
     let mut at = 0;
@@ -144,24 +152,40 @@ pub(crate) fn tokenize(command: &str) -> Option<Vec<ShellToken>> {
             return Some(tokens);
         }
 
-        let (length, text, kind) = read_operator(rest).or_else(|| read_word(rest))?;
-        let span = at..at + length;
-        at = span.end;
-        let descriptor = if kind == TokenKind::Redirection
-            && let Some(digits) = rest[..length].strip_suffix(&*text)
-        {
-            digits.parse().ok()
-        } else {
-            None
-        };
-
-        tokens.push(ShellToken {
-            span,
-            text,
-            kind,
-            descriptor,
-        });
+        let token = read_token(command, at, false)?;
+        at = token.span.end;
+        tokens.push(token);
     }
+}
+
+/// Reads the token at an offset of a script, where there must be no blank, newline or comment. Returns
+/// `None` at the script's end, or if a quotation or a substitution is not closed.
+pub(super) fn read_token_of_script(script: &str, at: usize) -> Option<ShellToken> {
+    read_token(script, at, true).filter(|token| !token.span.is_empty())
+}
+
+/// With `knows_lines`, a newline ends a word, unless a backslash joins the lines.
+fn read_token(command: &str, at: usize, knows_lines: bool) -> Option<ShellToken> {
+    let rest = &command[at..];
+    let (length, text, kind) = read_operator(rest).or_else(|| read_word(rest, knows_lines))?;
+    let descriptor = if kind == TokenKind::Redirection
+        && let Some(digits) = rest[..length].strip_suffix(&*text)
+    {
+        digits.parse().ok()
+    } else {
+        None
+    };
+
+    Some(ShellToken {
+        span: at..at + length,
+        text,
+        kind,
+        descriptor,
+    })
+}
+
+pub(super) fn is_operator(text: &str) -> bool {
+    OPERATORS.contains(&text)
 }
 
 /// Reads the operator at the beginning of a text. Returns its length, its text and its kind.
@@ -187,7 +211,7 @@ fn read_operator(text: &str) -> Option<(usize, String, TokenKind)> {
 }
 
 /// Reads the word at the beginning of a text. Returns its length, its value and its kind.
-fn read_word(text: &str) -> Option<(usize, String, TokenKind)> {
+fn read_word(text: &str, knows_lines: bool) -> Option<(usize, String, TokenKind)> {
     let mut letters = text.char_indices().peekable();
     let mut value = String::new();
     let mut kind = TokenKind::Literal;
@@ -197,8 +221,12 @@ fn read_word(text: &str) -> Option<(usize, String, TokenKind)> {
             (None, ' ' | '\t' | ';' | '&' | '|' | '<' | '>' | '(' | ')') => {
                 return Some((at, value, kind));
             }
+            (None, '\n') if knows_lines => return Some((at, value, kind)),
             (None, '\'' | '"') => quote = Some(c),
             (Some(open), _) if open == c => quote = None,
+            (None | Some('"'), '\\') if knows_lines && text[at..].starts_with(CONTINUATION) => {
+                letters.next();
+            }
             (None | Some('"'), '\\') => {
                 kind = TokenKind::Expanded;
                 if let Some((_, escaped)) = letters.next() {

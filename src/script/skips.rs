@@ -65,7 +65,8 @@ pub(crate) fn is_launcher(arguments: &[&str]) -> bool {
 
 /// Looks at the arguments of a process above dblock, which may be `sh -c LINE`.
 pub(crate) fn find_skip_hazards(arguments: &[&str], key: &str) -> Option<SkipHazards> {
-    let tokens = InlineScript::find(arguments)?.tokens(&|_| false)?;
+    let line = InlineScript::find(arguments).filter(|script| !script.has_several_lines())?;
+    let tokens = line.tokens(&|_| false).ok()?;
     let mut calls = Vec::new();
     collect_calls(
         &syntax::parse(&tokens)?,

@@ -1,6 +1,8 @@
 //! The programs that a command starts, as far as its text shows them.
 
+use super::lines;
 use super::shell::{self, ShellToken, TokenKind};
+pub(crate) use super::words::is_among;
 
 /// How deeply scripts within scripts are followed.
 pub(crate) const DEPTH_MAX: usize = 4;
@@ -65,12 +67,12 @@ const FLOCK: Launcher = Launcher {
 const LAUNCHERS: [Launcher; 9] = [
     Launcher {
         names: "chronic cronic exec nohup run-one setsid stdbuf",
-        options_with_values: "-i -o -e",
+        options_with_values: "-i -o -e --input --output --error",
         operands: 0,
     },
     Launcher {
         names: "chrt taskset",
-        options_with_values: "",
+        options_with_values: "-D -P -T --sched-deadline --sched-period --sched-runtime",
         operands: 1,
     },
     Launcher {
@@ -137,11 +139,6 @@ pub(crate) fn split_reserved(words: &[ShellToken]) -> (&[ShellToken], &[ShellTok
         .take_while(|word| is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text))
         .count();
     words.split_at(reserved_count)
-}
-
-/// Returns whether a list of words, with spaces between them, has this one.
-pub(crate) fn is_among(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|known| known == word)
 }
 
 /// One program with its arguments.
@@ -404,7 +401,11 @@ fn script_of(starters: &Starters, words: &[ShellToken]) -> Option<Vec<ShellToken
         return None;
     }
 
-    let mut tokens = shell::tokenize(&script.text)?;
+    let mut tokens = if script.text.contains('\n') {
+        lines::tokenize(&script.text).ok()?
+    } else {
+        shell::tokenize(&script.text)?
+    };
     if script.has_substitution() {
         // The outer shell expands `$` and backticks, even within the inner script's quotes.
         for token in &mut tokens {

@@ -4,7 +4,9 @@
 
 use std::ops::Range;
 
-use super::shell::ShellToken;
+use super::lines::BEFORE_COMMAND;
+use super::obstacle::Obstacle;
+use super::shell::{NEWLINE, ShellToken, TokenKind};
 use super::steps::is_among;
 
 /// How deeply groups within groups are followed.
@@ -12,8 +14,6 @@ const DEPTH_MAX: usize = 8;
 
 const COMPOUND_BEGINNINGS: &str = "case for if until while";
 const COMPOUND_ENDS: &str = "done esac fi";
-/// The reserved words that a command follows.
-const BEFORE_COMMAND: &str = "! { do elif else if then until while";
 
 /// Pipelines that are joined by `&&` and `||`. A list has one or more of these.
 #[derive(Debug)]
@@ -94,14 +94,53 @@ pub(crate) fn span_of(tokens: &[ShellToken]) -> Range<usize> {
 
 /// Returns the list that the tokens form, or `None` if they have any other syntax, such as a function.
 pub(crate) fn parse(tokens: &[ShellToken]) -> Option<Vec<AndOr<'_>>> {
-    let mut parser = Parser { tokens, at: 0 };
-    let list = parser.parse_list(0)?;
-    parser.peek().is_none().then_some(list)
+    parse_or_explain(tokens).ok()
+}
+
+/// Like [`parse`], but names the syntax that is in the way.
+pub(super) fn parse_or_explain(tokens: &[ShellToken]) -> Result<Vec<AndOr<'_>>, Obstacle> {
+    let mut parser = Parser {
+        tokens,
+        at: 0,
+        is_too_deep: false,
+    };
+    match parser.parse_list(0) {
+        Some(list) if parser.peek().is_none() => Ok(list),
+        _ if parser.is_too_deep => Err(Obstacle::TooManyGroups),
+        _ => Err(name_unknown_syntax(tokens)),
+    }
+}
+
+/// Returns the first construct that the parser does not know, in tokens that it has misread.
+pub(super) fn name_unknown_syntax(tokens: &[ShellToken]) -> Obstacle {
+    let mut is_in_test = false;
+    let mut expects_command = true;
+    for (at, token) in tokens.iter().enumerate() {
+        let precedes = |offset, operator| {
+            (tokens.get(at + offset)).is_some_and(|it: &ShellToken| it.is_operator_in(&[operator]))
+        };
+        is_in_test = (is_in_test || is_reserved(token, "[[")) && !is_reserved(token, "]]");
+
+        if is_in_test && token.is_control() {
+            return Obstacle::CompoundTest;
+        } else if token.kind == TokenKind::Redirection && precedes(1, "(") {
+            return Obstacle::ProcessSubstitution;
+        } else if !is_in_test && token.text.ends_with('=') && precedes(1, "(") {
+            return Obstacle::Array;
+        } else if expects_command
+            && (is_reserved(token, "function") || (precedes(1, "(") && precedes(2, ")")))
+        {
+            return Obstacle::Function;
+        }
+        expects_command = token.is_control() || is_reserved(token, BEFORE_COMMAND);
+    }
+    Obstacle::UnknownSyntax
 }
 
 struct Parser<'t> {
     tokens: &'t [ShellToken],
     at: usize,
+    is_too_deep: bool,
 }
 
 impl<'t> Parser<'t> {
@@ -115,11 +154,17 @@ impl<'t> Parser<'t> {
         Some(token)
     }
 
+    /// Skips the newline after a reserved word such as `{` or `then`, which ends no command.
+    fn skip_newline(&mut self) {
+        self.take_if(|token| token.is_operator_in(&[NEWLINE]));
+    }
+
     fn parse_list(&mut self, depth: usize) -> Option<Vec<AndOr<'t>>> {
+        self.skip_newline();
         let mut list = Vec::new();
         while self.peek().is_some_and(|token| !ends_group(token)) {
             let mut and_or = self.parse_and_or(depth)?;
-            let separator = self.take_if(|token| token.is_operator_in(&[";", "&"]));
+            let separator = self.take_if(|token| token.is_operator_in(&[";", "&", NEWLINE]));
             and_or.is_in_background = separator.is_some_and(|token| token.text == "&");
             list.push(and_or);
             if separator.is_none() {
@@ -164,6 +209,7 @@ impl<'t> Parser<'t> {
 
     fn parse_command(&mut self, depth: usize) -> Option<Command<'t>> {
         if depth > DEPTH_MAX {
+            self.is_too_deep = true;
             return None;
         }
 
@@ -223,6 +269,7 @@ impl<'t> Parser<'t> {
                 _ => None,
             };
             if let Some(kind) = next {
+                self.skip_newline();
                 current = Some((kind, self.at));
             }
 

@@ -14,3 +14,8 @@ pub(crate) const FILTERS: [&str; 6] = ["grep", "egrep", "fgrep", "zgrep", "diff"
 
 /// The programs that only pass a message on.
 pub(super) const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
+
+/// Returns whether a list of words, with spaces between them, has this one.
+pub(crate) fn is_among(list: &str, word: &str) -> bool {
+    list.split_whitespace().any(|known| known == word)
+}

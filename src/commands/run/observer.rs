@@ -16,7 +16,7 @@ use crate::config;
 use crate::job::child::find_program;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::Leftovers;
-use crate::script::verdict::{FailedStep, Observation, Setting};
+use crate::script::verdict::{self, BlindSpot, HiddenFailure, Observation, Setting};
 use crate::system::processes::Ended;
 use crate::system::shell;
 
@@ -34,23 +34,11 @@ pub(super) struct Observer {
 impl Observer {
     /// Returns `None` if the job has to run unchanged. `period` is the time between its runs.
     pub(super) fn new(spec: &RunSpec, period: Duration) -> Option<Self> {
-        // Otherwise a step in the background is killed, or ends after the run.
-        if !matches!(spec.plan.leftovers, Leftovers::Wait) {
+        if !waits_for_leftovers(spec) {
             return None;
         }
-
-        let words = spec.command.iter().map(|word| word.to_str());
-        let words: Vec<_> = words.collect::<Option<_>>()?;
-        let accepted: Vec<_> = (1..=u8::MAX)
-            .filter(|&status| (spec.plan.accepted).contains(&Outcome::Ended(Ended::Exited(status))))
-            .collect();
-        let setting = Setting {
-            is_minutely: period <= MINUTE,
-            accepted: &accepted,
-            login_shell: &config::login_shell(),
-            is_dash: &is_dash,
-        };
-        let observation = Observation::plan(&words, &setting)?;
+        let (words, observation) = analyse(spec, period, Observation::plan)?;
+        let observation = observation?;
 
         let file = File::from(memfd_create("dblock-steps", MFdFlags::MFD_CLOEXEC).ok()?);
         let path = format!("/proc/{}/fd/{}", getpid(), file.as_raw_fd());
@@ -70,10 +58,66 @@ impl Observer {
     }
 
     /// Returns the first failure that counts. Call this when the job's last process has ended.
-    pub(super) fn first_failure(&mut self) -> Option<FailedStep> {
+    pub(super) fn first_failure(&mut self) -> Option<HiddenFailure> {
         self.file.read_to_string(&mut self.notes).ok();
         self.observation.first_failure(&self.notes)
     }
+}
+
+/// Returns a sentence for `--verbose` about each part of the job's script that is not observed.
+pub(super) fn describe_blind_spots(spec: &RunSpec, period: Duration) -> Vec<String> {
+    const CONSEQUENCE: &str = "only its own exit status counts";
+
+    let has_steps = |(_, plan): (_, Option<Observation>)| plan.is_some();
+    if !waits_for_leftovers(spec) && analyse(spec, period, Observation::plan).is_some_and(has_steps)
+    {
+        let reason = "--leftovers is not 'wait'";
+        return vec![format!(
+            "cannot observe the script, because {reason}; {CONSEQUENCE}"
+        )];
+    }
+
+    let (_, spots) = analyse(spec, period, verdict::find_blind_spots).unwrap_or_default();
+    let describe = |spot| match spot {
+        BlindSpot::Script(obstacle) => {
+            let reason = obstacle.reason();
+            format!("cannot observe the script, because {reason}; {CONSEQUENCE}")
+        }
+        BlindSpot::InnerScript(obstacle) => {
+            let reason = obstacle.reason();
+            format!("cannot observe a nested script, because {reason}; {CONSEQUENCE}")
+        }
+        BlindSpot::AfterSetPlusE => "not observing the script's steps after 'set +e'".to_owned(),
+    };
+    spots.into_iter().map(describe).collect()
+}
+
+/// Otherwise a step in the background is killed, or ends after the run.
+fn waits_for_leftovers(spec: &RunSpec) -> bool {
+    matches!(spec.plan.leftovers, Leftovers::Wait)
+}
+
+/// Returns the job's words and what `analysis` makes of them, unless they are not UTF-8.
+fn analyse<T>(
+    spec: &RunSpec,
+    period: Duration,
+    analysis: fn(&[&str], &Setting<'_>) -> T,
+) -> Option<(Vec<&str>, T)> {
+    let words = spec.command.iter().map(|word| word.to_str());
+    let words: Vec<_> = words.collect::<Option<_>>()?;
+    let accepted: Vec<_> = (1..=u8::MAX)
+        .filter(|&status| (spec.plan.accepted).contains(&Outcome::Ended(Ended::Exited(status))))
+        .collect();
+    let setting = Setting {
+        is_minutely: period <= MINUTE,
+        runs_once: spec.plan.runs_once && !spec.is_scheduled(),
+        accepted: &accepted,
+        login_shell: &config::login_shell(),
+        is_dash: &is_dash,
+    };
+
+    let result = analysis(&words, &setting);
+    Some((words, result))
 }
 
 fn is_dash(name: &str) -> bool {

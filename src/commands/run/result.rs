@@ -12,7 +12,7 @@ use crate::output::{Console, ErrorMessage, end_reasons};
 use crate::problem::Problem;
 use crate::records::Condition;
 use crate::schedule::{JobEndCause, ScheduledStart};
-use crate::script::verdict::{FailedStep, Failure};
+use crate::script::verdict::{Failure, HiddenFailure};
 use crate::store::RunContext;
 use crate::system::signals;
 
@@ -30,6 +30,8 @@ pub(super) struct RunResult {
     pub(super) end_cause: JobEndCause,
     /// Whether the status is that of a step, and not of the job's script.
     is_from_step: bool,
+    /// About a failed step that does not fail the run.
+    warning: Option<String>,
 }
 
 impl RunResult {
@@ -61,6 +63,7 @@ impl RunResult {
             stop_signal,
             end_cause: end_cause(outcome, stop_signal),
             is_from_step: false,
+            warning: None,
         };
 
         if result.succeeded && machine.was_cut_short() {
@@ -74,8 +77,16 @@ impl RunResult {
         result
     }
 
-    /// Turns the success of a script into the failure that it has hidden.
-    pub(super) fn with_failed_step(self, key: &Key, step: &FailedStep) -> Self {
+    /// Turns the success of a script into the failure that it has hidden, or only adds a warning.
+    pub(super) fn with_failed_step(self, key: &Key, hidden: &HiddenFailure) -> Self {
+        let step = &hidden.step;
+        if hidden.only_warns {
+            return Self {
+                warning: Some(end_reasons::warn_of_failed_step(key, step)),
+                ..self
+            };
+        }
+
         let status = match step.failure {
             Failure::Exited(status) => status,
             Failure::Redirection => 1,
@@ -139,6 +150,10 @@ impl RunResult {
     }
 
     pub(super) fn print(&self, outcome: &Outcome, role: Option<MailRole>, console: Console) {
+        if let Some(warning) = &self.warning {
+            console.warn(warning);
+        }
+
         let Some(reason) = &self.reason else { return };
         match (outcome, role) {
             _ if self.is_from_step => console.warn(reason),

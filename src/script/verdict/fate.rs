@@ -1,11 +1,14 @@
 //! Where the status of a failed command goes: to the script's end, to a branch that deals with it,
 //! or nowhere.
 
+use super::branches::{
+    ends_in, ends_in_waiver, fails, guards_work, is_judgement, is_remedy, split_at_branch,
+    waives_failure, works_only_after_success,
+};
 use super::outline::{Outline, Step};
-use super::work::Kind;
-use crate::script::requests::is_file;
+use super::work::{GREPS, Kind, writes_file};
 use crate::script::shell::{ShellToken, mentions_any, reads_status};
-use crate::script::syntax::{AndOr, Pipeline, is_reserved, span_of};
+use crate::script::syntax::{self, AndOr, Pipeline, is_reserved, span_of};
 
 /// How a script hides a failure, from the gravest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -70,6 +73,10 @@ pub(super) struct Flow<'t> {
     /// Whether `-e` is on, and not suspended as in a condition.
     pub has_errexit: bool,
     pub has_pipefail: bool,
+    /// Whether any `||` or `$?` deals with a failure, as in a script of several lines.
+    pub is_lenient: bool,
+    /// Whether the script leaves out work unless the part's status is 0.
+    pub skips_work: bool,
     /// The last part of the script, if it can see a variable that is set here.
     pub ending: Option<&'t [ShellToken]>,
 }
@@ -101,22 +108,28 @@ impl<'t> Flow<'t> {
                 }
                 _ => Fate::Lost(Gap::Background),
             };
+            self.skips_work = false;
             return self.in_subshell();
         } else if let Some(next) = list.get(at + 1) {
             self.has_pipefail |= mentions_any(next.tokens, &["PIPESTATUS"]);
             self.fate = self.fate_before(script, next);
+            self.skips_work = works_only_after_success(script, next);
         }
         self
     }
 
     fn fate_before(self, script: &Outline<'_>, next: &AndOr<'_>) -> Fate {
+        if self.is_lenient && script.begins_by_reading_status(next.tokens) {
+            return Fate::Handled;
+        }
+
         let is_ending = self.ending.map(span_of) == Some(span_of(next.tokens));
         let begins_with_status = next
             .tokens
             .split(ShellToken::is_control)
             .find(|words| !words.is_empty())
             .is_some_and(reads_status);
-        let is_tested = is_ending && begins_with_status && is_judgement(script, next.tokens);
+        let is_tested = is_ending && begins_with_status && is_judgement(script, next, "?");
         if is_tested || self.is_saved_for_ending(script, next.tokens) {
             return Fate::Handled;
         }
@@ -148,7 +161,8 @@ impl<'t> Flow<'t> {
             word.has_substitution() && names.any(|name| name == variable)
         });
         let is_exit = matches!(steps, [only] if only.is_one_of("exit"));
-        only_tests || (uses_variable && (is_exit || is_judgement(script, ending)))
+        let judges = syntax::parse(ending).is_some_and(|it| is_judgement(script, &it[0], variable));
+        only_tests || (uses_variable && (is_exit || judges))
     }
 
     /// Returns the flow around the pipeline at this position.
@@ -156,13 +170,7 @@ impl<'t> Flow<'t> {
         let pipeline = &and_or.pipelines[at];
         let later = &and_or.pipelines[at + 1..];
         let mut fate = self.fate_of_pipeline(script, pipeline, later);
-
-        let last_command = pipeline.commands.last().map(|last| last.tokens);
-        let ends_in_test = matches!(
-            last_command.map(|tokens| script.steps_in(tokens)),
-            Some([only]) if only.kind == Kind::Test
-        );
-        if ends_in_test && (!later.is_empty() || fate.is_dealt_with()) {
+        if ends_in_question(script, pipeline) && (!later.is_empty() || fate.is_dealt_with()) {
             fate = Fate::Waived;
         }
 
@@ -171,9 +179,12 @@ impl<'t> Flow<'t> {
         if has_errexit && ends_script && matches!(fate, Fate::Lost(_)) {
             fate = Fate::ProbablyEnd;
         }
+
+        let passes_status_on = later.iter().all(|it| !it.runs_on_failure);
         Self {
             fate,
             has_errexit,
+            skips_work: guards_work(script, later) || (self.skips_work && passes_status_on),
             ..self
         }
     }
@@ -184,16 +195,16 @@ impl<'t> Flow<'t> {
         pipeline: &Pipeline<'_>,
         later: &[Pipeline<'_>],
     ) -> Fate {
-        let (on_success, branch) = split_at_branch(later);
+        let (on_success, on_failure) = split_at_branch(later);
         let decides_exit = on_success.iter().any(|it| ends_in(script, it, "exit"));
         let is_condition = pipeline.is_negated() || self.fate == Fate::Condition;
-        match branch {
-            _ if self.fate == Fate::Waived => Fate::Waived,
-            Some(branch) if is_waiver(script.steps_in(branch.tokens)) => Fate::Waived,
+        match on_failure.first() {
+            _ if self.fate == Fate::Waived || waives_failure(script, on_failure) => Fate::Waived,
             _ if is_condition => Fate::Condition,
             None if self.fate == Fate::End => Fate::End,
             _ if decides_exit => Fate::Condition,
             None => self.fate,
+            Some(_) if self.is_lenient => Fate::Handled,
             Some(branch) => self.fate_in_branch(script, pipeline, branch),
         }
     }
@@ -238,77 +249,56 @@ impl<'t> Flow<'t> {
         } else {
             self.fate.behind(Gap::Pipe)
         };
-        Self { fate, ..self }
+        Self {
+            fate,
+            skips_work: self.skips_work && self.has_pipefail,
+            ..self
+        }
     }
 }
 
-/// Returns whether `&&` or `|| exit` makes work depend on a step, given the pipelines after it.
-pub(super) fn guards_work(script: &Outline<'_>, later: &[Pipeline<'_>]) -> bool {
-    let (on_success, branch) = split_at_branch(later);
-    let precedes_work = on_success
-        .iter()
-        .any(|pipeline| script.has_work(script.steps_in(pipeline.tokens)));
-    let exits_before_work = branch.is_some_and(|branch| {
-        ends_in(script, branch, "exit") && script.has_work(script.steps_after(branch.tokens))
-    });
-    precedes_work || exits_before_work
+/// Returns whether a pipeline ends in a test, which asks a question about the whole of it. But
+/// `grep -v NOISE >FILE` is there for its output.
+fn ends_in_question(script: &Outline<'_>, pipeline: &Pipeline<'_>) -> bool {
+    pipeline.commands.last().is_some_and(|last| {
+        matches!(script.steps_in(last.tokens), [only] if only.kind == Kind::Test
+            && !(only.is_one_of(GREPS) && writes_file(last.tokens)))
+    })
 }
 
-/// Returns the pipelines that a failure skips, and the one that it starts.
-fn split_at_branch<'a, 't>(
-    later: &'a [Pipeline<'t>],
-) -> (&'a [Pipeline<'t>], Option<&'a Pipeline<'t>>) {
-    let skipped = later.iter().take_while(|it| !it.runs_on_failure).count();
-    (&later[..skipped], later.get(skipped))
+/// Returns whether `set +e` is in force for the last of these parts of a list.
+pub(super) fn follows_set_plus_e(script: &Outline<'_>, parts: &[AndOr<'_>]) -> bool {
+    let mut is_off = false;
+    for (at, part) in parts.iter().enumerate() {
+        let steps = script.steps_in(part.tokens);
+        let is_subshell = part.pipelines.len() == 1 && part.tokens[0].is_control();
+        if is_reserved(&part.tokens[0], "set") {
+            is_off = errexit_after(&steps[0]).map_or(is_off, |is_on| !is_on);
+        } else if at + 1 < parts.len() && !is_subshell {
+            // A `set -e` within an `if` may not run, so it cannot end an earlier `set +e`.
+            is_off |= steps.iter().rev().find_map(errexit_after) == Some(false);
+        }
+    }
+    is_off
 }
 
-fn ends_in(script: &Outline<'_>, pipeline: &Pipeline<'_>, name: &str) -> bool {
-    // In `if …; then exit; fi`, the last step may not run.
-    let is_certain = !is_reserved(&pipeline.tokens[0], "case for if until while");
-    let last = script.steps_in(pipeline.tokens).last();
-    is_certain && last.is_some_and(|last| last.is_one_of(name))
-}
+/// Returns whether `-e` is on after a step, if that sets it.
+fn errexit_after(step: &Step<'_>) -> Option<bool> {
+    if !step.is_one_of("set") {
+        return None;
+    }
 
-fn is_waiver(steps: &[Step<'_>]) -> bool {
-    matches!(steps, [only] if only.is_one_of("true :") || is_exit_0(only))
-}
-
-fn ends_in_waiver(script: &Outline<'_>, list: &[AndOr<'_>]) -> bool {
-    let [.., before, last] = list else {
-        return false;
-    };
-
-    // `: >FILE` is there to empty the file.
-    let empties_file = (last.tokens.windows(2)).any(|it| it[0].text == ">" && is_file(&it[1].text));
-    let is_simple = !last.tokens.iter().any(ShellToken::is_control);
-    is_simple
-        && is_waiver(script.steps_in(last.tokens))
-        && !empties_file
-        && !before.is_in_background
-        && !last.is_in_background
-}
-
-fn is_exit_0(step: &Step<'_>) -> bool {
-    step.is_one_of("exit") && step.arguments().eq(["0"])
-}
-
-fn fails(step: &Step<'_>) -> bool {
-    step.is_one_of("exit false") && !is_exit_0(step)
-}
-
-fn is_remedy(step: &Step<'_>) -> bool {
-    step.kind == Kind::Work && !fails(step)
-}
-
-/// Returns whether a part begins with a test, and does more with the answer than send a message.
-fn is_judgement(script: &Outline<'_>, part: &[ShellToken]) -> bool {
-    let steps = script.steps_in(part);
-    let begins_with_test =
-        is_reserved(&part[0], "case") || steps.first().is_some_and(|it| it.kind == Kind::Test);
-    let ends_in_test = steps
-        .last()
-        .is_some_and(|last| last.kind == Kind::Test || last.is_one_of("exit false true :"));
-    begins_with_test && (ends_in_test || steps.iter().any(is_remedy))
+    let mut is_on = None;
+    let mut sign = None;
+    for word in step.arguments().take_while(|word| *word != "--") {
+        if word.starts_with(['-', '+']) {
+            sign = Some(word.starts_with('-'));
+        }
+        if word == "errexit" || (word.starts_with(['-', '+']) && word.contains('e')) {
+            is_on = sign;
+        }
+    }
+    is_on
 }
 
 /// Returns whether `pipefail` is on after a part that begins with a `set` of that option.

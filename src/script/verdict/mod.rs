@@ -9,10 +9,12 @@
 //! | `work.rs` | what is a working step |
 //! | `outline.rs` | the steps of one script |
 //! | `fate.rs` | whether a status reaches the script's end, a branch that deals with it, or nothing |
+//! | `branches.rs` | what a script does after `||`, or after a test of the status |
 //! | `search/` | follows each step's status, and wraps the step if that is lost |
 //! | `wrapper.rs` | the shell code that takes notes |
 //! | `notes.rs` | the verdict that follows from those notes |
 
+mod branches;
 mod fate;
 mod notes;
 mod outline;
@@ -24,13 +26,14 @@ mod wrapper;
 
 use self::notes::ObservedStep;
 use self::search::Search;
+use super::obstacle::Obstacle;
 use super::shell::ShellToken;
 use super::steps::is_among;
 use super::words::FILTERS;
 
 pub(crate) use self::fate::Gap;
-pub(crate) use self::notes::{FailedStep, Failure};
-pub(crate) use self::search::Setting;
+pub(crate) use self::notes::{FailedStep, Failure, HiddenFailure};
+pub(crate) use self::search::{BlindSpot, Setting};
 pub(super) use self::work::{Kind, kind_of_command};
 
 /// Linux refuses an argument of 128 KiB. The rest is room for the path of the notes.
@@ -65,9 +68,21 @@ impl Observation {
         self.script.replace(wrapper::PATH, path)
     }
 
-    /// Returns the first failure that counts, given all that the wrappers have written.
-    pub(crate) fn first_failure(&self, notes: &str) -> Option<FailedStep> {
+    /// Returns the first failure that counts, or else the first that only warns, given all that the
+    /// wrappers have written.
+    pub(crate) fn first_failure(&self, notes: &str) -> Option<HiddenFailure> {
         notes::first_failure(&self.steps, notes)
+    }
+}
+
+/// Returns the parts of a job's script that [`Observation::plan`] leaves out, and why.
+pub(crate) fn find_blind_spots(words: &[&str], setting: &Setting<'_>) -> Vec<BlindSpot> {
+    let mut search = Search::new(setting);
+    match search.visit_job(&as_tokens(words), true) {
+        Some((_, script)) if script.len() > WRAPPED_BYTES_MAX => {
+            vec![BlindSpot::Script(Obstacle::TooLong)]
+        }
+        _ => search.blind_spots,
     }
 }
 

@@ -8,6 +8,8 @@ pub(super) struct ObservedStep {
     /// The statuses with which it has not failed.
     pub excused: Vec<u8>,
     pub retry: Option<Retry>,
+    /// See [`HiddenFailure::only_warns`].
+    pub only_warns: bool,
 }
 
 /// A loop with `break`, in which only the last try counts.
@@ -17,6 +19,13 @@ pub(super) struct Retry {
     pub loop_number: usize,
     /// Whether an outer loop starts it in the background, so that the notes of its tries are mixed.
     pub is_concurrent: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct HiddenFailure {
+    pub step: FailedStep,
+    /// Whether the run still counts as a success.
+    pub only_warns: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -34,18 +43,22 @@ pub(crate) enum Failure {
 
 type Note<'a> = (usize, &'a str);
 
-pub(super) fn first_failure(steps: &[ObservedStep], text: &str) -> Option<FailedStep> {
+pub(super) fn first_failure(steps: &[ObservedStep], text: &str) -> Option<HiddenFailure> {
     let notes: Vec<_> = text.lines().filter_map(parse_note).collect();
     let failures = steps.iter().enumerate().filter_map(|(number, step)| {
         let (position, failure) =
             failed_redirection(number, &notes).or_else(|| failed_status(step, number, &notes))?;
-        Some((position, &step.name, failure))
+        Some((position, step, failure))
     });
 
-    let (_, name, failure) = failures.min_by_key(|(position, ..)| *position)?;
-    Some(FailedStep {
-        name: name.clone(),
-        failure,
+    let (_, step, failure) =
+        failures.min_by_key(|(position, step, _)| (step.only_warns, *position))?;
+    Some(HiddenFailure {
+        step: FailedStep {
+            name: step.name.clone(),
+            failure,
+        },
+        only_warns: step.only_warns,
     })
 }
 

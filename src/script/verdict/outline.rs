@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use super::work::{self, Kind};
-use crate::script::shell::ShellToken;
+use crate::script::obstacle::Obstacle;
+use crate::script::shell::{ShellToken, TokenKind, reads_status};
 use crate::script::steps::{ShellStep, parse_shell_call, parse_steps};
 use crate::script::syntax::{self, AndOr, CommandKind, is_reserved, span_of};
 
@@ -27,7 +28,7 @@ impl Step<'_> {
         match (&self.programs[..], shell) {
             ([only], Some(shell)) if only.words[0].text == shell => shell,
             // After `python -c`, the script is not a file's name.
-            ([only], _) if only.script().contains(' ') => only.program().to_owned(),
+            ([only], _) if only.script().contains([' ', '\n']) => only.program().to_owned(),
             ([only], _) => only.script().to_owned(),
             (_, Some(shell)) => shell,
             // It has no program, as in `flock 9 >log`.
@@ -51,12 +52,12 @@ pub(super) struct Outline<'t> {
 }
 
 impl<'t> Outline<'t> {
-    /// Returns `None` if the script turns out to be misread.
-    pub(super) fn new(list: &[AndOr<'t>], is_beside_real_work: bool) -> Option<Self> {
+    /// Fails if the script turns out to be misread.
+    pub(super) fn new(list: &[AndOr<'t>], is_beside_real_work: bool) -> Result<Self, Obstacle> {
         let mut steps = Vec::new();
         collect_steps(list, None, &mut steps)?;
         let has_real_work = is_beside_real_work || steps.iter().any(|it| it.kind == Kind::Work);
-        Some(Self {
+        Ok(Self {
             steps,
             has_real_work,
         })
@@ -70,6 +71,13 @@ impl<'t> Outline<'t> {
 
     pub(super) fn steps_after(&self, part: &[ShellToken]) -> &[Step<'t>] {
         &self.steps[self.count_before(span_of(part).end)..]
+    }
+
+    /// Returns whether a part reads `$?` before any step of its own has changed it.
+    pub(super) fn begins_by_reading_status(&self, part: &[ShellToken]) -> bool {
+        let first_step = self.steps_in(part).first();
+        let end = span_of(first_step.map_or(part, |step| step.tokens)).end;
+        reads_status(&part[..part.partition_point(|it| it.span.start < end)])
     }
 
     fn count_before(&self, offset: usize) -> usize {
@@ -125,7 +133,7 @@ fn collect_steps<'t>(
     list: &[AndOr<'t>],
     outer_background: Option<&Range<usize>>,
     steps: &mut Vec<Step<'t>>,
-) -> Option<()> {
+) -> Result<(), Obstacle> {
     for and_or in list {
         let span = span_of(and_or.tokens);
         let background = if and_or.is_in_background {
@@ -137,7 +145,9 @@ fn collect_steps<'t>(
         for pipeline in &and_or.pipelines {
             for (position, command) in pipeline.commands.iter().enumerate() {
                 match &command.kind {
-                    CommandKind::Simple if is_misread(command.tokens) => return None,
+                    CommandKind::Simple if is_misread(command.tokens) => {
+                        return Err(syntax::name_unknown_syntax(and_or.tokens));
+                    }
                     CommandKind::Simple => steps.push(Step {
                         tokens: command.tokens,
                         kind: work::kind_of_command(
@@ -151,19 +161,21 @@ fn collect_steps<'t>(
                     CommandKind::Group(list) => collect_steps(list, background, steps)?,
                     CommandKind::Compound(sections) => {
                         for section in sections {
-                            collect_steps(&syntax::parse(section.tokens)?, background, steps)?;
+                            let list = syntax::parse_or_explain(section.tokens)?;
+                            collect_steps(&list, background, steps)?;
                         }
                     }
                 }
             }
         }
     }
-    Some(())
+    Ok(())
 }
 
 fn is_misread(command: &[ShellToken]) -> bool {
     // As in `[[ a && b ]]`.
     let is_split_test =
         is_reserved(&command[0], "[[") && !command.iter().any(|word| is_reserved(word, "]]"));
-    is_split_test || is_reserved(&command[0], MISPLACED_WORDS)
+    let lacks_file = command[command.len() - 1].kind == TokenKind::Redirection;
+    is_split_test || lacks_file || is_reserved(&command[0], MISPLACED_WORDS)
 }

@@ -2,14 +2,18 @@
 
 use super::*;
 
-fn plan(words: &[&str], accepted: &[u8]) -> Option<Observation> {
-    let setting = Setting {
+fn setting(accepted: &[u8]) -> Setting<'_> {
+    Setting {
         is_minutely: false,
+        runs_once: false,
         accepted,
         login_shell: "/bin/sh",
         is_dash: &|_| false,
-    };
-    Observation::plan(words, &setting)
+    }
+}
+
+fn plan(words: &[&str], accepted: &[u8]) -> Option<Observation> {
+    Observation::plan(words, &setting(accepted))
 }
 
 fn observed_names(words: &[&str], accepted: &[u8]) -> String {
@@ -18,12 +22,12 @@ fn observed_names(words: &[&str], accepted: &[u8]) -> String {
     names.join(" ")
 }
 
-/// Each line of the table is `SCRIPT => NAMES`.
+/// Each line of the table is `SCRIPT => NAMES`, with a `¶` for each newline of the script.
 #[track_caller]
 fn assert_observed(shell: &str, accepted: &[u8], table: &str) {
     for line in table.trim().lines() {
         let (script, names) = line.rsplit_once("=>").expect(line);
-        let observed = observed_names(&[shell, "-c", script.trim()], accepted);
+        let observed = observed_names(&[shell, "-c", &script.trim().replace('¶', "\n")], accepted);
         assert_eq!(observed, names.trim(), "{script}");
     }
 }
@@ -78,7 +82,6 @@ fn a_script_may_deal_with_a_failure() {
         a | b || c                                          => a
         set -o pipefail; a | b || c                         =>
         (a || exit 1; b; c) || d                            => b
-        a || echo failed || true                            => a
         a || curl u                                         => a
         a || cat log | mail ops                             => a cat
         curl u || curl v                                    =>
@@ -91,6 +94,156 @@ fn a_script_may_deal_with_a_failure() {
         (a; s=$?); exit $s                                  => a
         a; s=$?; echo $s                                    => a";
     assert_observed("bash", &[], table);
+}
+
+#[test]
+fn after_a_test_for_0_only_the_other_branch_is_a_remedy() {
+    let table = r#"
+        a; if [ $? -eq 0 ]; then b; fi                        => a
+        a; if test "$?" = 0; then b; else echo failed; fi     => a
+        a; if [[ 0 == $? ]] && [ -s x ]; then b || c; fi      => a
+        a; if [ $? -eq 0 ]; then b; exit 0; fi                => a
+        a; [ $? -eq 0 ] && b || echo failed                   => a b
+        a; s=$?; if [ $s -eq 0 ]; then b; fi                  => a
+        a; case $? in 0) b;; *) echo failed;; esac            => a
+        a; if [ $? -eq 0 ]; then b; else c; fi                =>
+        a; if [ $? -eq 0 ]; then b; else exit 1; fi           =>
+        a; [ $? -eq 0 ] || b                                  =>
+        a; [ $? -eq 0 ]                                       =>
+        a; if [ $? -ne 0 ]; then b; fi                        =>
+        a; if ! [ $? -eq 0 ]; then b; fi                      =>
+        a; s=$?; if [ $s = 0 ] || [ $s = 3 ]; then b; fi      =>
+        a; case $? in 0|3) b;; esac                           =>"#;
+    assert_observed("bash", &[], table);
+}
+
+#[test]
+fn a_grep_that_writes_a_file_does_not_waive_its_pipeline() {
+    let table = "
+        a | grep -v x >f && b          => a
+        a | grep -v x >>f || echo no   => a
+        if a | grep x >f; then b; fi   => a
+        a | grep x >/dev/null && b     =>
+        a | grep x 2>f && b            =>
+        a | grep -v x >f || true       =>";
+    assert_observed("sh", &[], table);
+}
+
+#[test]
+fn a_waiver_reaches_back_only_over_printed_messages() {
+    let table = "
+        a || echo failed || true                    =>
+        a && b || { echo x; printf y; } >>log || :  =>
+        a || curl u || true                         => a
+        a || echo x | mail ops || true              => a
+        a || logger x || true                       => a
+        a || echo x && true                         => a
+        a | b || { curl u; exit 0; }; c             =>
+        a || { echo x && exit 0; }; c               =>
+        a || { [ -e x ] && exit 0; }; c             => a";
+    assert_observed("sh", &[], table);
+}
+
+#[test]
+fn the_1_of_tar_counts_only_where_it_skips_work() {
+    for (script, counts) in [
+        ("tar c && b; rm x", true),
+        ("(cd x && tar c) && b; rm x", true),
+        ("set -o pipefail; tar c | gzip && b; rm x", true),
+        ("(set -e; tar c; b) | logger", true),
+        ("tar c; if [ $? = 0 ]; then b; fi", true),
+        ("tar c; b", false),
+        ("tar c && echo done; b", false),
+        ("(tar c; echo done) && b; rm x", false),
+        ("tar c | gzip && b; rm x", false),
+        ("set -e; (cd x && tar c) | gzip && b; b", false),
+    ] {
+        let observation = plan(&["bash", "-c", script], &[]).expect(script);
+        let tar = observation.steps.iter().find(|step| step.name == "tar");
+        assert_eq!(!tar.expect(script).excused.contains(&1), counts, "{script}");
+    }
+}
+
+#[test]
+fn a_script_of_several_lines_is_observed_with_more_tolerance() {
+    let table = r#"
+        a¶# b; c¶d |¶e¶                                 => a d
+        if a¶then¶b¶fi¶for x¶do¶c¶done¶{¶d¶}¶(¶e¶)¶f    => b c d e
+        case $x in¶1)¶;;¶2)¶a¶;;¶esac¶b                 => a
+        a <<E¶b; c¶E¶d                                  => a
+        a || echo exists¶b && c || logger failed¶d      =>
+        a | b || echo failed¶c                          => a
+        a¶b¶echo "status=$?"¶c                          => a
+        a¶if¶[ $? = 0 ]; then b; fi                     =>
+        a¶cat <<E¶$?¶E¶b¶cat <<'E'¶$?¶E                 => b
+        a¶set +e¶b | c¶set -eu¶d | e                    => a d
+        set +o errexit¶if x; then set -e; fi¶a | b      =>
+        if x; then set +ex; a; fi¶b | c                 =>
+        (set +e; a; b)¶c | d                            => c
+        set +e; a; b                                    => a
+        date¶sh -c 'a || echo exists; b | c'            => b
+        sh -c 'echo¶a'; b                               => sh"#;
+    assert_observed("sh", &[], table);
+}
+
+#[test]
+fn a_job_that_runs_once_is_only_warned_of_failures_that_later_lines_hide() {
+    let setting = Setting {
+        runs_once: true,
+        ..setting(&[])
+    };
+    for (script, expected) in [
+        ("a\nb | c\nd &\nwait", &[true, false, true, false][..]),
+        ("a; b", &[false]),
+    ] {
+        let observation = Observation::plan(&["sh", "-c", script], &setting).expect(script);
+        let only_warn: Vec<_> = observation.steps.iter().map(|it| it.only_warns).collect();
+        assert_eq!(only_warn, expected, "{script}");
+    }
+}
+
+#[test]
+fn the_construct_that_keeps_a_script_from_being_observed_is_named() {
+    let deep_groups = format!("{}a{}", "{ ".repeat(9), "; }".repeat(9));
+    for (script, obstacle) in [
+        ("f() {\n a\n}", Obstacle::Function),
+        ("if a; then f () ( b ); fi", Obstacle::Function),
+        ("function f {\n a\n}", Obstacle::Function),
+        ("x=(1 2)", Obstacle::Array),
+        ("diff <(a) x", Obstacle::ProcessSubstitution),
+        ("[[ a && b ]]", Obstacle::CompoundTest),
+        ("[[ a =~ (b) ]]", Obstacle::CompoundTest),
+        ("((x++))", Obstacle::Arithmetic),
+        ("x=$(\n# why\na)", Obstacle::CommentInSubstitution),
+        ("alias a='b; c'", Obstacle::Alias),
+        ("set -ev", Obstacle::Verbose),
+        ("trap x ERR", Obstacle::CommandTrap),
+        ("a artisan schedule:run", Obstacle::Dispatcher),
+        ("a >", Obstacle::UnknownSyntax),
+        (&deep_groups, Obstacle::TooManyGroups),
+        (&"a\n".repeat(128), Obstacle::TooManyOperators),
+    ] {
+        let words = ["bash", "-c", &format!("{script}\na | b")];
+        assert!(plan(&words, &[]).is_none(), "{script}");
+        let spots = find_blind_spots(&words, &setting(&[]));
+        assert_eq!(spots, [BlindSpot::Script(obstacle)], "{script}");
+    }
+}
+
+#[test]
+fn the_parts_of_a_script_that_are_not_observed_are_named() {
+    let inner = |obstacle| vec![BlindSpot::InnerScript(obstacle)];
+    for (script, expected) in [
+        ("a | b", vec![]),
+        ("# nothing\n", vec![]),
+        ("set +e\na\nb", vec![BlindSpot::AfterSetPlusE]),
+        ("sudo sh -c 'a | b'", inner(Obstacle::UnknownShell)),
+        ("sh -c \"a $X | b\"", inner(Obstacle::ExpandedByOuterShell)),
+        ("sh -c 'sh -c \"sh -c a\"'", inner(Obstacle::TooManyShells)),
+    ] {
+        let spots = find_blind_spots(&["sh", "-c", script], &setting(&[]));
+        assert_eq!(spots, expected, "{script}");
+    }
 }
 
 #[test]
@@ -111,7 +264,10 @@ fn a_background_helper_is_left_alone() {
 fn only_plain_launchers_are_looked_through() {
     for (launcher, names) in [
         ("nice -n 5 ionice -c3 env A=1 timeout -k 5 1h sh", "a"),
+        ("nohup chrt -i 0 taskset -c 0-3 stdbuf -oL -e 0 sh", "a"),
+        ("chrt -d -T 9 -P 99 0 stdbuf --output L bash", "a"),
         ("flock -w 5 lock", "a"),
+        ("setsid sh", ""),
         ("flock lock busybox ash", "a"),
         ("env SHELL=/bin/fish flock lock", ""),
         ("flock lock job", ""),

@@ -13,6 +13,8 @@ pub(super) const PREREQUISITES: &str = "cd . source";
 /// These are as incidental as the shell's own commands, but may be named with a directory.
 const INCIDENTAL: &str = "break continue date echo kill printf pwd seq sleep true yes";
 
+pub(super) const GREPS: &str = "egrep fgrep grep zgrep";
+
 const DELETERS: &str = "rm rmdir unlink";
 
 /// These fail if there is nothing to do. `ls` lists the backups to rotate.
@@ -109,7 +111,7 @@ fn deletes(step: &ShellStep) -> bool {
     }
 }
 
-fn writes_file(command: &[ShellToken]) -> bool {
+pub(super) fn writes_file(command: &[ShellToken]) -> bool {
     command
         .windows(2)
         .any(|pair| (pair[0].redirects_output() || pair[0].text == ">|") && is_file(&pair[1].text))
@@ -119,13 +121,15 @@ fn writes_file(command: &[ShellToken]) -> bool {
 pub(super) fn may_stop_reading(reader: &ShellStep) -> bool {
     const OPTIONS: &str = "-q -m -l --quiet --silent --max-count --files-with-matches";
 
-    let is_grep = reader.is_one_of("egrep fgrep grep zgrep");
+    let is_grep = reader.is_one_of(GREPS);
     reader.is_one_of("head") || (is_grep && values_of_option(reader, OPTIONS).next().is_some())
 }
 
-/// Returns whether a status is no failure, whatever the options of the run.
-pub(super) fn is_harmless(program: &ShellStep, status: u8) -> bool {
-    // A file has changed while tar was reading it.
-    let is_warning_of_tar = status == 1 && program.is_one_of("gtar tar");
+/// Returns whether a status is no failure, whatever the options of the run. `skips_work` says whether
+/// the script leaves out work after any status but 0.
+pub(super) fn is_harmless(program: &ShellStep, status: u8, skips_work: bool) -> bool {
+    // A file has changed while tar was reading it. The archive is usable, but `tar … && upload` has
+    // not uploaded it.
+    let is_warning_of_tar = status == 1 && program.is_one_of("gtar tar") && !skips_work;
     status == 0 || i32::from(status) == 128 + SIGPIPE || is_warning_of_tar
 }

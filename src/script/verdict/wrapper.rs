@@ -2,6 +2,8 @@
 //!
 //! - It opens the file anew for each note, so no descriptor is taken or inherited.
 //! - A wrapper sets no variable, defines no function, and ends with the step's own status.
+//! - It adds and removes no newline, so `$LINENO` and the shell's messages stay the same, and a
+//!   here-document still begins on the next line.
 //! - A step stays in its shell process, and is never put before `||`, which would turn `set -e` off
 //!   in a step that is a shell function.
 

@@ -73,7 +73,8 @@ fn rule_broken_by_job(
 
     let setting = Setting {
         is_minutely: is_minutely(job),
-        // They change which statuses are a failure, but not which failures can be seen.
+        // These two change which statuses fail a run, but not which failures can be seen.
+        runs_once: false,
         accepted: &[],
         login_shell: job.shell(),
         is_dash: &|shell| host.is_dash(shell, job.path()),

@@ -4,6 +4,7 @@ mod step;
 
 use std::ops::Range;
 
+use super::branches;
 use super::fate::{self, Fate, Flow, Gap};
 use super::notes::{ObservedStep, Retry};
 use super::outline::{Outline, Step};
@@ -11,7 +12,9 @@ use super::work;
 use super::wrapper::{self, LOOP_BEGINS};
 use crate::script::dispatchers::has_dispatcher;
 use crate::script::inline_script::InlineScript;
-use crate::script::shell::{self, ShellToken, mentions_any, reads_status};
+use crate::script::lines::skip_continuations;
+use crate::script::obstacle::Obstacle;
+use crate::script::shell::{self, ShellToken, mentions_any};
 use crate::script::steps::{parse_shell_call, parse_steps};
 use crate::script::syntax::{
     self, AndOr, Command, CommandKind, Pipeline, Section, SectionKind, is_reserved, span_of,
@@ -23,6 +26,8 @@ const SHELLS_MAX: usize = 3;
 /// What the verdict has to know about a run.
 pub(crate) struct Setting<'a> {
     pub is_minutely: bool,
+    /// Whether the job has `--once` or `--once-per`, so that each caller repeats it until it succeeds.
+    pub runs_once: bool,
     /// The statuses of `--success-exit`.
     pub accepted: &'a [u8],
     /// The value of `SHELL`, which `flock -c` starts.
@@ -31,11 +36,21 @@ pub(crate) struct Setting<'a> {
     pub is_dash: &'a dyn Fn(&str) -> bool,
 }
 
+/// A part of a job in which a failure may go unnoticed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BlindSpot {
+    Script(Obstacle),
+    /// A script that the job's script gives to another shell.
+    InnerScript(Obstacle),
+    AfterSetPlusE,
+}
+
 pub(super) struct Search<'a> {
     setting: &'a Setting<'a>,
     /// A step's position is the number in its notes.
     pub steps: Vec<ObservedStep>,
     pub gaps: Vec<Gap>,
+    pub blind_spots: Vec<BlindSpot>,
     loops: usize,
 }
 
@@ -45,11 +60,14 @@ struct Scope {
     shells: usize,
     is_observed: bool,
     is_beside_real_work: bool,
+    /// People write such scripts with more deliberate tolerance than a line of a crontab.
+    has_several_lines: bool,
     /// Whether the script could end a process in the background, which a wrapper would shield.
     has_job_control: bool,
     /// Whether a final `grep` or the like explains why `--success-exit` has a 1.
     ends_in_filter: bool,
     may_set_login_shell: bool,
+    is_before_pipe: bool,
     is_in_background: bool,
     is_in_loop: bool,
     /// Whether a loop starts it in the background.
@@ -77,6 +95,7 @@ impl<'a> Search<'a> {
             setting,
             steps: Vec::new(),
             gaps: Vec::new(),
+            blind_spots: Vec::new(),
             loops: 0,
         }
     }
@@ -104,48 +123,90 @@ impl<'a> Search<'a> {
         is_exact: &dyn Fn(&ShellToken) -> bool,
     ) -> Option<(usize, String)> {
         scope.shells += 1;
-        if scope.shells > SHELLS_MAX {
-            return None;
-        }
-
         let login_shell = Some(self.setting.login_shell).filter(|_| !scope.may_set_login_shell);
         if let Some(inline) = InlineScript::find_behind_launchers(words, login_shell) {
-            scope.is_observed &= is_exact(&words[inline.position]);
+            if !is_exact(&words[inline.position]) {
+                self.stop_observing(&mut scope, Obstacle::ExpandedByOuterShell);
+            }
             return Some((inline.position, self.visit_script(&inline, scope)?));
         }
 
         // Behind sudo or in zsh, for example, a script is read only for the sake of the warnings.
         let call = parse_shell_call(words)?;
-        scope.is_observed = false;
+        self.stop_observing(&mut scope, Obstacle::UnknownShell);
         self.visit_script(&InlineScript::from_call(&call), scope);
         None
     }
 
+    fn stop_observing(&mut self, scope: &mut Scope, obstacle: Obstacle) {
+        let spot = match scope.shells {
+            1 => BlindSpot::Script(obstacle),
+            _ => BlindSpot::InnerScript(obstacle),
+        };
+        self.note_blind_spot(*scope, spot);
+        scope.is_observed = false;
+    }
+
+    fn note_blind_spot(&mut self, scope: Scope, spot: BlindSpot) {
+        if scope.is_observed && !self.blind_spots.contains(&spot) {
+            self.blind_spots.push(spot);
+        }
+    }
+
     /// Returns the script with its wrappers, if it needs any.
     fn visit_script(&mut self, inline: &InlineScript<'_>, mut scope: Scope) -> Option<String> {
-        let rough_tokens = shell::tokenize(inline.text)?;
-        if has_dispatcher(&parse_steps(&rough_tokens), self.setting.is_minutely) {
+        if scope.shells > SHELLS_MAX {
+            self.stop_observing(&mut scope, Obstacle::TooManyShells);
             return None;
         }
 
-        let tokens = inline.tokens(self.setting.is_dash).unwrap_or_default();
-        let list = syntax::parse(&tokens).unwrap_or_default();
-        let outline = Outline::new(&list, scope.is_beside_real_work);
-        let Some(outline) = outline.filter(|_| !list.is_empty()) else {
-            self.gaps.extend(rough_tokens.iter().filter_map(gap_after));
-            return None;
+        let tokens = inline.tokens(self.setting.is_dash);
+        let rough_tokens = match &tokens {
+            Ok(tokens) if inline.has_several_lines() => tokens,
+            _ => &shell::tokenize(inline.text).unwrap_or_default(),
         };
+        if has_dispatcher(&parse_steps(rough_tokens), self.setting.is_minutely) {
+            self.stop_observing(&mut scope, Obstacle::Dispatcher);
+            return None;
+        }
 
-        scope.is_observed &= !could_notice_wrappers(&tokens, &outline);
+        let visited = match &tokens {
+            Ok(tokens) => self.visit_tokens(inline, tokens, scope),
+            Err(obstacle) => Err(*obstacle),
+        };
+        visited.unwrap_or_else(|obstacle| {
+            self.gaps.extend(rough_tokens.iter().filter_map(gap_after));
+            self.stop_observing(&mut scope, obstacle);
+            None
+        })
+    }
+
+    fn visit_tokens(
+        &mut self,
+        inline: &InlineScript<'_>,
+        tokens: &[ShellToken],
+        mut scope: Scope,
+    ) -> Result<Option<String>, Obstacle> {
+        if tokens.is_empty() {
+            return Ok(None);
+        }
+        let list = syntax::parse_or_explain(tokens)?;
+        let outline = Outline::new(&list, scope.is_beside_real_work)?;
+
+        if let Some(obstacle) = find_way_to_notice_wrappers(inline, tokens, &outline) {
+            self.stop_observing(&mut scope, obstacle);
+        }
+        scope.has_several_lines |= inline.has_several_lines();
         scope.is_beside_real_work = outline.has_real_work;
-        scope.has_job_control |= has_job_control(&tokens, &outline);
+        scope.has_job_control |= has_job_control(tokens, &outline);
         scope.ends_in_filter |= outline.programs().last().is_some_and(work::is_filter);
         let has_errexit = inline.has_errexit || outline.sets_option(&['e'], &["errexit"]);
 
         let mut visit = ScriptVisit {
             search: self,
             inline,
-            tokens: &tokens,
+            tokens,
+            list: &list,
             outline: &outline,
             has_errexit,
             edits: Vec::new(),
@@ -155,6 +216,8 @@ impl<'a> Search<'a> {
             on_exit: Fate::End,
             has_errexit,
             has_pipefail: inline.has_pipefail,
+            is_lenient: scope.has_several_lines,
+            skips_work: false,
             ending: None,
         };
         let place = Place {
@@ -166,7 +229,7 @@ impl<'a> Search<'a> {
             guards_work: false,
         };
         visit.visit_list(&list, place);
-        visit.edited_script()
+        Ok(visit.edited_script())
     }
 }
 
@@ -181,20 +244,41 @@ fn gap_after(token: &ShellToken) -> Option<Gap> {
     }
 }
 
-/// Returns whether a script uses something that a wrapper changes: the number of its shells, its
-/// children, or the shell's record of the last command.
-fn could_notice_wrappers(tokens: &[ShellToken], script: &Outline<'_>) -> bool {
-    let notices = |step: &Step<'_>| {
-        let has = |words: &[&str]| step.arguments().any(|word| words.contains(&word));
-        let traps_commands = step.is_one_of("trap") && has(&["DEBUG", "ERR"]);
-        let is_watchdog =
-            step.background.is_some() && step.is_one_of("pkill") && has(&["$$", "-P$$"]);
+/// Finds something that a wrapper changes: the number of a script's shells, its children, or the
+/// shell's record of the last command.
+fn find_way_to_notice_wrappers(
+    inline: &InlineScript<'_>,
+    tokens: &[ShellToken],
+    script: &Outline<'_>,
+) -> Option<Obstacle> {
+    if mentions_any(tokens, &["$_", "${_}"]) {
+        return Some(Obstacle::LastArgument);
+    }
+
+    // These two affect only the lines that the shell has not read yet.
+    if inline.has_several_lines() && script.starts_one_of("alias") {
+        return Some(Obstacle::Alias);
+    }
+    if inline.has_several_lines() && script.sets_option(&['v'], &["verbose"]) {
+        return Some(Obstacle::Verbose);
+    }
+    script.steps.iter().find_map(obstacle_in_step)
+}
+
+fn obstacle_in_step(step: &Step<'_>) -> Option<Obstacle> {
+    let has = |words: &[&str]| step.arguments().any(|word| words.contains(&word));
+    if step.is_one_of("trap") && has(&["DEBUG", "ERR"]) {
+        Some(Obstacle::CommandTrap)
+    } else if step.background.is_some() && step.is_one_of("pkill") && has(&["$$", "-P$$"]) {
+        Some(Obstacle::KillsChildren)
+    } else if has(&["core:archive"]) {
         // Matomo does nothing if ps shows its command line too often.
-        let counts_processes = has(&["core:archive"]);
-        let runs_pipes_in_place = has(&["lastpipe"]);
-        traps_commands || is_watchdog || counts_processes || runs_pipes_in_place
-    };
-    script.steps.iter().any(notices) || mentions_any(tokens, &["$_", "${_}"])
+        Some(Obstacle::CountsProcesses)
+    } else if has(&["lastpipe"]) {
+        Some(Obstacle::LastPipe)
+    } else {
+        None
+    }
 }
 
 fn has_job_control(tokens: &[ShellToken], script: &Outline<'_>) -> bool {
@@ -211,6 +295,7 @@ struct ScriptVisit<'v, 'a, 't> {
     search: &'v mut Search<'a>,
     inline: &'v InlineScript<'v>,
     tokens: &'t [ShellToken],
+    list: &'v [AndOr<'t>],
     outline: &'v Outline<'t>,
     /// Whether `-e` may be on anywhere in it.
     has_errexit: bool,
@@ -233,6 +318,12 @@ impl<'t> ScriptVisit<'_, '_, 't> {
 
     fn visit_list(&mut self, list: &[AndOr<'t>], outer: Place<'t>) {
         for (at, and_or) in list.iter().enumerate() {
+            if outer.scope.has_several_lines && fate::follows_set_plus_e(self.outline, &list[..=at])
+            {
+                (self.search).note_blind_spot(outer.scope, BlindSpot::AfterSetPlusE);
+                continue;
+            }
+
             let mut place = Place {
                 flow: outer.flow.of_part(self.outline, list, at),
                 is_last: outer.is_last && at + 1 == list.len(),
@@ -264,11 +355,18 @@ impl<'t> ScriptVisit<'_, '_, 't> {
     /// Puts a part into braces, after an `opening` command, if it has any edits from `first_edit` on.
     fn enclose_if_edited(&mut self, part: &[ShellToken], first_edit: usize, opening: &str) {
         if self.edits.len() > first_edit {
-            let Range { start, end } = span_of(part);
+            let Range { start, end } = self.span_to_wrap(part);
             self.edits
                 .insert(first_edit, (start..start, format!("{{ {opening}")));
             self.edits.push((end..end, "; }".to_owned()));
         }
+    }
+
+    /// Returns the span of a part, with any backslash-newline after it. bash takes the line number of
+    /// a lone word from the token that follows, so a wrapper's `;` has to be on that token's line.
+    fn span_to_wrap(&self, part: &[ShellToken]) -> Range<usize> {
+        let Range { start, end } = span_of(part);
+        start..skip_continuations(self.inline.text, end)
     }
 
     fn visit_and_or(&mut self, and_or: &AndOr<'t>, outer: Place<'t>) {
@@ -277,7 +375,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
             let place = Place {
                 flow: outer.flow.of_pipeline(self.outline, and_or, at),
                 is_last: outer.is_last && later.is_empty(),
-                guards_work: fate::guards_work(self.outline, later),
+                guards_work: branches::guards_work(self.outline, later),
                 ..outer
             };
             if place.flow.fate != Fate::Waived {
@@ -304,6 +402,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 has_own_shell: true,
                 ..outer
             };
+            place.scope.is_before_pipe |= !readers.is_empty();
             place.scope.is_observed &= !readers.iter().any(|it| self.may_stop_reading(it));
             self.visit_command(command, place);
         }
@@ -357,10 +456,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
 
         // Without a note, the success of a later run of the loop would pass for another try.
         let is_repeated = is_retry && outer.scope.is_in_loop;
-        let first_step = self.outline.steps_in(tokens).first();
-        let first_step_end = first_step.map_or(0, |step| span_of(step.tokens).end);
-        let beginning = &tokens[..tokens.partition_point(|it| it.span.start < first_step_end)];
-        if is_repeated && !reads_status(beginning) {
+        if is_repeated && !self.outline.begins_by_reading_status(tokens) {
             let opening = wrapper::note(loop_number, LOOP_BEGINS) + "; ";
             self.enclose_if_edited(tokens, first_edit, &opening);
         }
@@ -372,6 +468,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
             if section.kind == SectionKind::Condition {
                 place.flow.fate = Fate::Condition;
                 place.flow.has_errexit = false;
+                place.flow.skips_work = false;
                 place.is_last = false;
             }
             self.visit_list(&syntax::parse(section.tokens).unwrap_or_default(), place);

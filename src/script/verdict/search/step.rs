@@ -2,9 +2,10 @@
 //! else is recorded as a gap.
 
 use super::{Place, ScriptVisit};
+use crate::script::lines::starts_here_document;
 use crate::script::shell::{self, ShellToken, TokenKind, reads_status};
 use crate::script::steps::without_redirections;
-use crate::script::syntax::{is_reserved, span_of};
+use crate::script::syntax::{AndOr, is_reserved, span_of};
 use crate::script::verdict::fate::{Fate, Gap};
 use crate::script::verdict::notes::ObservedStep;
 use crate::script::verdict::outline::Step;
@@ -15,11 +16,15 @@ impl<'t> ScriptVisit<'_, '_, 't> {
     pub(super) fn visit_step(&mut self, step: &Step<'t>, place: Place<'t>) {
         let source = self.inline.text;
         let words = without_redirections(step.tokens);
-        let is_exact = |word: &ShellToken| shell::is_constant(&source[word.span.clone()]);
+        let is_exact = |word: &ShellToken| {
+            let written = &source[word.span.clone()];
+            // Quoting the word again would drop a backslash-newline, and so renumber the later lines.
+            shell::is_constant(written) && written.matches('\n').eq(word.text.matches('\n'))
+        };
         let inner = self.search.visit_shell(&words, place.scope, &is_exact);
         let inner = inner.map(|(at, script)| (words[at].span.clone(), shell::quoted(&script)));
 
-        let span = span_of(step.tokens);
+        let span = self.span_to_wrap(step.tokens);
         let mut text = source[span.clone()].to_owned();
         if let Some((script, new)) = &inner {
             text.replace_range(script.start - span.start..script.end - span.start, new);
@@ -52,17 +57,36 @@ impl<'t> ScriptVisit<'_, '_, 't> {
 
     fn observed_step(&self, step: &Step<'_>, place: Place<'_>) -> ObservedStep {
         let last = step.programs.last();
+        let skips_work = place.flow.skips_work || self.errexit_skips_work(step, place);
         let is_excused = |&status: &u8| {
             let is_accepted = self.search.setting.accepted.contains(&status);
-            last.is_some_and(|program| work::is_harmless(program, status))
+            last.is_some_and(|program| work::is_harmless(program, status, skips_work))
                 || (is_accepted && may_be_accepted(step, place, status))
         };
 
+        // If `createdb app` failed the run because the database exists, each caller would repeat the
+        // import after it, and the job would never be done.
+        let scope = place.scope;
+        let is_detached = scope.is_before_pipe || scope.is_in_background;
         ObservedStep {
             name: step.name(),
             excused: (0..=u8::MAX).filter(is_excused).collect(),
-            retry: place.scope.retry,
+            retry: scope.retry,
+            only_warns: self.search.setting.runs_once && scope.has_several_lines && !is_detached,
         }
+    }
+
+    /// Returns whether `-e` ends a step's subshell before further work. Outside a subshell, the script
+    /// itself would fail.
+    fn errexit_skips_work(&self, step: &Step<'_>, place: Place<'_>) -> bool {
+        let Some(subshell) = place.subshell.filter(|_| place.flow.has_errexit) else {
+            return false;
+        };
+
+        let end = span_of(subshell).end;
+        (self.outline.steps_after(step.tokens).iter())
+            .take_while(|later| later.tokens[0].span.start < end)
+            .any(|later| self.outline.is_working(later))
     }
 
     /// Returns how to wrap a step whose failure counts and would not show. If that cannot be done,
@@ -151,8 +175,28 @@ impl<'t> ScriptVisit<'_, '_, 't> {
             && !has_options
             && !may_replace_shell
             && !is_reserved(&step.tokens[0], "time [[")
+            && self.has_self_contained_line(step)
             && wrapper::has_movable_redirections(step.tokens)
             && self.can_wrap(step, place)
+    }
+
+    /// Returns whether all that is on a step's line begins and ends there. Only then can its
+    /// redirections move to a group: if one of those fails, bash names the last line that it has read.
+    fn has_self_contained_line(&self, step: &Step<'_>) -> bool {
+        let text = self.inline.text;
+        let at = step.tokens[0].span.start;
+        let start = text[..at].rfind('\n').map_or(0, |newline| newline + 1);
+        let end = text[at..]
+            .find('\n')
+            .map_or(text.len(), |length| at + length);
+
+        let is_self_contained = |part: &AndOr<'_>| {
+            let span = span_of(part.tokens);
+            let is_elsewhere = span.end <= start || end <= span.start;
+            let is_within = start <= span.start && span.end <= end;
+            is_elsewhere || (is_within && !part.tokens.iter().any(starts_here_document))
+        };
+        !text[..end].ends_with('\\') && self.list.iter().all(is_self_contained)
     }
 
     fn can_wrap(&self, step: &Step<'_>, place: Place<'_>) -> bool {

@@ -23,7 +23,7 @@ impl Host {
         Self(fleet)
     }
 
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self::with_programs(&[
             ("dump", "[ ! -e broken ] || exit 2; echo rows"),
             ("bad", "exit 3"),
@@ -48,14 +48,14 @@ impl Host {
     }
 
     /// Runs a script under a new key.
-    fn run(&self, options: &str, shell: &str, script: &str) -> Output {
+    pub(super) fn run(&self, options: &str, shell: &str, script: &str) -> Output {
         let key = fastrand::u64(..);
         let line = format!("dblock run --key job-{key} {options} -- {shell} -c \"$SCRIPT\"");
         self.start(&line, script)
     }
 
     #[track_caller]
-    fn assert_statuses(&self, scripts: &[&str], expected: i32) {
+    pub(super) fn assert_statuses(&self, scripts: &[&str], expected: i32) {
         for script in scripts {
             for shell in SHELLS {
                 let output = self.run(NIGHTLY, shell, script);
@@ -147,6 +147,9 @@ fn a_hidden_failure_becomes_the_status_of_the_run() {
         "cd . && timeout 60 nice sh -c 'bad \"$@\" | gzip >archive' >>log 2>&1",
         "flock lock -c 'bad | gzip >archive'",
         "tunnel & p=$!; bad | gzip >archive; kill $p",
+        "nohup stdbuf -oL chrt --other 0 sh -c 'bad | gzip >archive'",
+        "bad; if [ $? -eq 0 ]; then dump; fi",
+        "bad | grep -v noise >rows || echo failed",
     ];
     Host::new().assert_statuses(&scripts, 3);
 }
@@ -159,6 +162,13 @@ fn a_missing_directory_that_keeps_the_work_from_running_counts() {
         output.fails().says(&["step cd"]);
     }
     host.assert_statuses(&["cd . && ./dump; echo done"], 0);
+}
+
+#[test]
+fn the_1_of_tar_counts_where_it_skips_work() {
+    let host = Host::new();
+    host.assert_statuses(&["./tar 1 && dump; rm -f archive"], 1);
+    host.assert_statuses(&["./tar 1 | gzip >archive && dump; rm archive"], 0);
 }
 
 #[test]
@@ -179,6 +189,8 @@ fn harmless_failures_do_not_count() {
         "dump >new; ls absent-* 2>/dev/null | tail -n +8 | xargs -r rm",
         "bad | gzip >archive || true",
         "bad || true; dump",
+        "bad || echo nothing new || true; dump",
+        "bad || { echo nothing new; exit 0; }; dump",
         "bad || dump",
         "bad || { sleep 0; dump; }",
         "bad || [ $? = 3 ]",
@@ -357,7 +369,7 @@ fn other_runs_and_uncertain_scripts_are_left_alone() {
         (&leftovers("kill"), "bad | cat"),
         (&leftovers("leave"), "bad | cat"),
         (NIGHTLY, "bad schedule:run | cat"),
-        (NIGHTLY, "bad | cat\ndate"),
+        (NIGHTLY, "f() { :; }\nbad | cat"),
         (NIGHTLY, "[[ -d . && -e absent ]]; bad | cat"),
         (NIGHTLY, "((absent)); bad | cat"),
         (NIGHTLY, "bad & echo $! >pid"),

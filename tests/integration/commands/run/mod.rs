@@ -2,6 +2,7 @@
 
 mod hidden_failures;
 mod pipelines;
+mod scripts_of_several_lines;
 mod skips;
 mod wrapped_scripts;
 

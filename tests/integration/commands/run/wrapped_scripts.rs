@@ -2,7 +2,7 @@
 //! if a step has failed that they do not deal with.
 //!
 //! The generator knows which steps those are, because it writes each part for its purpose. It
-//! parses nothing, and shares no code with dblock.
+//! parses nothing, and shares no code with dblock. Half of its scripts have several lines.
 //!
 //! `DBLOCK_TEST_SCRIPTS=COUNT` tries more seeds.
 
@@ -16,7 +16,7 @@ use crate::support::fleet::NIGHTLY;
 
 const SEEDS: u64 = 30;
 
-const OPERATORS: [char; 7] = [';', '&', '|', '<', '>', '(', ')'];
+const OPERATORS: [char; 8] = [';', '&', '|', '<', '>', '(', ')', '\n'];
 
 /// `stub NUMBER STATUS [WORDS]` logs its status, arguments, variables, descriptors and input, writes to
 /// both streams, and exits with the status. Its reader may have ended, which must make no difference.
@@ -77,19 +77,22 @@ struct Generator {
     has_errexit: bool,
     has_trap: bool,
     has_library: bool,
+    /// If so, any `||` or `$?` deals with a failure.
+    has_lines: bool,
 }
 
 impl Generator {
     fn script(seed: u64) -> Script {
         let mut random = Rng::with_seed(seed);
+        let has_lines = seed % 4 >= 2;
         // dblock observes nothing in a script of more than 128 operators.
         let is_short = |script: &Script| script.text.matches(OPERATORS).count() <= 128;
-        std::iter::repeat_with(|| Self::script_of_any_length(random.fork()))
+        std::iter::repeat_with(|| Self::script_of_any_length(random.fork(), has_lines))
             .find(is_short)
             .expect("a script")
     }
 
-    fn script_of_any_length(mut random: Rng) -> Script {
+    fn script_of_any_length(mut random: Rng, has_lines: bool) -> Script {
         let options = ["", "", "set -e; ", "set -eu; ", "IFS=3; ", "exec 9>>nine; "];
         let options = options[random.usize(..options.len())];
         let mut generator = Self {
@@ -98,6 +101,7 @@ impl Generator {
             has_errexit: options.starts_with("set -e"),
             has_trap: random.u8(..4) == 0,
             has_library: random.bool(),
+            has_lines,
             random,
         };
 
@@ -109,6 +113,9 @@ impl Generator {
             text += "trap 'echo $? $v >>trapped' EXIT; ";
         }
         text += &generator.body();
+        if has_lines {
+            text = spread_over_lines(&text, &mut generator.random);
+        }
         Script {
             text,
             unhandled: generator.unhandled,
@@ -120,7 +127,13 @@ impl Generator {
     }
 
     fn body(&mut self) -> String {
-        let list = self.list(0, OnFailure::Nothing);
+        let ending = self.random.u8(..8);
+        let ends_in_status = (3..6).contains(&ending);
+        let list = if self.has_lines && ends_in_status {
+            self.list(0, OnFailure::Branch)
+        } else {
+            self.list(0, OnFailure::Nothing)
+        };
         // A waiver counts only at the end of its script or group.
         let list = if list.ends_with("; true") {
             format!("{{ {list}; }}")
@@ -128,7 +141,7 @@ impl Generator {
             list
         };
 
-        match self.random.u8(..8) {
+        match ending {
             0 => format!("{list}; {}", self.background(1, OnFailure::Nothing)),
             1 => format!("{list}; {}; [ \"$?\" -le 3 ]", self.stub(OnFailure::Branch)),
             2 => {
@@ -136,7 +149,7 @@ impl Generator {
                 let other = self.stub(OnFailure::Nothing);
                 format!("{list}; {saved}; r=$?; {other}; [ \"$r\" = 3 ] && r=0; exit \"$r\"")
             }
-            3..6 => format!("{list}; echo $? $# $- $v $w"),
+            _ if ends_in_status => format!("{list}; echo $? $# $- $v $w"),
             _ => list,
         }
     }
@@ -157,6 +170,17 @@ impl Generator {
             3..6 => {
                 let first = self.and_or(depth, hidden);
                 format!("{first}; {}", self.and_or(depth, on_failure))
+            }
+            6 if self.has_lines => {
+                let first = self.and_or(depth, on_failure.unless_ignored(OnFailure::Branch));
+                format!("{first}; echo $? >>reported; {}", self.stub(on_failure))
+            }
+            7 if self.has_lines => {
+                let tolerated = self.and_or(depth, OnFailure::Ignore);
+                format!(
+                    "( set +e; {tolerated}; date >/dev/null ); {}",
+                    self.stub(on_failure)
+                )
             }
             _ => self.and_or(depth, on_failure),
         }
@@ -183,8 +207,8 @@ impl Generator {
         let handled = on_failure.unless_ignored(OnFailure::Branch);
         let is_decision = on_failure == OnFailure::Decision;
         let handled = if is_decision { on_failure } else { handled };
-        let reported = if is_decision {
-            on_failure
+        let reported = if is_decision || self.has_lines {
+            handled
         } else {
             on_failure.hidden()
         };
@@ -201,6 +225,10 @@ impl Generator {
                 let decision = on_failure.unless_ignored(OnFailure::Decision);
                 format!("! {}", self.pipeline(depth, decision))
             }
+            10 => format!(
+                "{} || echo $? >>reported || true",
+                self.pipeline(depth, OnFailure::Ignore)
+            ),
             7..10 => {
                 let first = self.pipeline(depth, on_failure);
                 format!("{first} && {}", self.pipeline(depth, on_failure))
@@ -228,6 +256,9 @@ impl Generator {
 
         let form = match self.random.u8(..14) {
             0 => "stub N S 'a | b;' \"$v\"",
+            1 if self.has_lines => "stub N S ${LINENO-} \"two\nlines\" $(echo one\necho two)",
+            9 if self.has_lines => "echo ${LINENO-} $v $w >>note.N",
+            12 | 13 if self.has_lines => self.pick(&["stub N S <<END", "stub N S <<-'END' >out.N"]),
             // Under -e, dblock cannot observe such a step in a subshell, and --check says so.
             1 if !self.has_errexit => "stub N S $?",
             2 | 3 => "stub N S >out.N",
@@ -286,6 +317,50 @@ impl Generator {
         form.replace('N', &self.commands.to_string())
             .replace('S', if has_failed { FAILED } else { "0" })
     }
+}
+
+/// Breaks a script at random spaces, adds comments, and writes the bodies of its here-documents.
+fn spread_over_lines(script: &str, random: &mut Rng) -> String {
+    const BEFORE_COMMAND: [&str; 10] = ["|", "&&", "||", "&", "{", "(", "a)", "do", "else", "then"];
+
+    let mut text = "# a script of several lines\n".to_owned();
+    let mut bodies = String::new();
+    let mut is_quoted = false;
+    for word in script.split(' ') {
+        is_quoted ^= word.matches('\'').count() % 2 == 1;
+        bodies += match word {
+            _ if word.starts_with("<<END") => "it's $v\\\n# $(echo ${LINENO-})\n END\nEND\n",
+            _ if word.starts_with("<<-") => "\tfi \"$v\\\n\tEND\n",
+            _ => "",
+        };
+
+        let ends_command = word.ends_with(';') && !word.ends_with(";;");
+        let may_end_line = word.ends_with(';') || BEFORE_COMMAND.contains(&word);
+        if may_end_line && random.u8(..4) > 0 {
+            let keeps_word = !ends_command || random.u8(..4) == 0;
+            text += if keeps_word {
+                word
+            } else {
+                &word[..word.len() - 1]
+            };
+            if !is_quoted && random.u8(..4) == 0 {
+                text += " # it's a \"comment \\";
+            }
+            text.push('\n');
+            if !is_quoted {
+                text += &std::mem::take(&mut bodies);
+            }
+            text += ["", "  ", "\n\t"][random.usize(..3)];
+        } else {
+            text += word;
+            text += match random.u8(..24) {
+                0 => " \\\n  ",
+                1 => "\\\n ",
+                _ => " ",
+            };
+        }
+    }
+    format!("{text}\n{bodies}")
 }
 
 /// The sorted lines of each file and stream.

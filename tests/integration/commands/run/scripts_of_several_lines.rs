@@ -1,0 +1,88 @@
+//! The steps of a script of several lines are observed too, with more tolerance.
+
+use std::fs;
+
+use super::hidden_failures::{Host, SHELLS};
+use crate::support::fleet::NIGHTLY;
+
+#[test]
+fn a_hidden_failure_fails_a_scheduled_run() {
+    let scripts = [
+        "# Don't stop.\nbad >rows\ndump\n",
+        "set -e\nbad shop | \\\n  gzip >archive\necho finished",
+        "bad <<END | gzip >archive\nit's $HOME\nEND\n",
+        "set +e\nwarn\nset -e\nbad | cat",
+        "nice sh -c 'echo first\n  bad' | cat",
+    ];
+    let host = Host::new();
+    host.assert_statuses(&scripts, 3);
+
+    // In bash, this gives the same 1 as tar's harmless warning.
+    host.assert_statuses(&["./tar 0 >absent/file\ndate"], 1);
+}
+
+#[test]
+fn the_shell_reports_the_same_lines_as_without_dblock() {
+    let script = r#"echo $LINENO
+        absent \
+          | cat
+        absent \
+          --option \
+          value; echo $LINENO
+        ./tar 0 >absent/file
+        ./tar 0 >absent/file; cat <<END
+END
+        if true; then
+          ./tar 0 >absent/file
+          ./tar \
+            0 >absent/file
+          ./tar 0 <<END >absent/file
+$LINENO
+END
+          for word in $LINENO; do absent $word; done
+        fi
+        sh -c echo\
+\ inner\;absent\;date\>/dev/null
+        echo $LINENO"#;
+
+    let host = Host::new();
+    for shell in SHELLS {
+        let plain = host.run("", shell, script).code(0);
+        let observed = host.run(NIGHTLY, shell, script).fails();
+        assert_eq!(observed.text(), plain.text(), "{shell}");
+
+        let (messages, _) = observed.stderr_text().split_once("dblock: ").expect(shell);
+        assert_eq!(messages, plain.stderr_text(), "{shell}");
+    }
+}
+
+#[test]
+fn under_once_a_failure_that_a_later_line_hides_only_warns() {
+    for option in ["--once", "--once-per 1d"] {
+        let host = Host::new();
+        let line = format!("dblock run --key $K {option} -- sh -c \"$SCRIPT\"");
+        let start = || host.start(&line, "bad\nwarn\ndump");
+
+        start()
+            .code(0)
+            .stdout("rows\n")
+            .one_line(&["warning", "counts as done, but its step bad exited with 3"]);
+        start().stdout("");
+    }
+}
+
+#[test]
+fn under_once_a_failure_before_a_pipe_or_in_the_background_fails_the_run() {
+    for script in ["warn\ndump | cat", "warn\ndump &\nwait"] {
+        let host = Host::new();
+        let start = || host.start("dblock run --key $K --once -- sh -c \"$SCRIPT\"", script);
+        let broken = host.0.store.file("broken");
+        fs::write(&broken, "").expect("a file");
+        start()
+            .code(2)
+            .one_line(&["failed: its step dump exited with 2"]);
+
+        fs::remove_file(broken).expect("the file");
+        start().code(0).stdout("rows\n");
+    }
+}
