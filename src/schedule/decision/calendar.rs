@@ -6,8 +6,8 @@ use std::iter::successors;
 use std::str::FromStr;
 use std::time::Duration;
 
-use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
+use croner::{Cron, CronError};
 use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
 
@@ -25,9 +25,42 @@ const TEXT_MAX: usize = 200;
 #[derive(Clone, Debug)]
 pub(crate) struct Calendar {
     fields: String,
-    lines: Vec<Cron>,
+    lines: Vec<Line>,
     /// `None` means the local time zone.
     zone: Option<TimeZone>,
+}
+
+/// The time fields of one crontab line.
+#[derive(Clone, Debug)]
+struct Line {
+    cron: Cron,
+    /// Whether it has fixed times, but with a step, as in `0 1-23/4 * * *`. cron and systemd start such a job
+    /// once when the clocks repeat its time. croner would have it due twice, as if it began with a star.
+    has_fixed_steps: bool,
+}
+
+impl Line {
+    /// Returns the first due time that `find` finds. It gets a time, and whether that itself may be the result.
+    fn search(
+        &self,
+        from: &ZonedDateTime,
+        is_inclusive: bool,
+        find: fn(&Cron, &ZonedDateTime, bool) -> Result<ZonedDateTime, CronError>,
+    ) -> Option<ZonedDateTime> {
+        let mut due = find(&self.cron, from, is_inclusive).ok()?;
+        while self.has_fixed_steps && is_repeated_time(&due) {
+            due = find(&self.cron, &due, false).ok()?;
+        }
+        Some(due)
+    }
+}
+
+/// Returns whether the clocks show this time for the second time, after they have gone back.
+fn is_repeated_time(time: &ZonedDateTime) -> bool {
+    let occurrences = time.time_zone().to_ambiguous_timestamp(time.datetime());
+    occurrences
+        .earlier()
+        .is_ok_and(|first| first < time.timestamp())
 }
 
 impl Calendar {
@@ -105,7 +138,7 @@ impl Calendar {
     /// Returns the last due time at or before `moment`.
     pub(crate) fn last_at_or_before<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
         let of_each_line = self.search_each_line(moment, |line, from| {
-            line.find_previous_occurrence(from, true).ok()
+            line.search(from, true, Cron::find_previous_occurrence)
         });
         of_each_line.max().unwrap_or(moment)
     }
@@ -113,7 +146,7 @@ impl Calendar {
     /// Returns the first due time after `moment`.
     pub(crate) fn next_after<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
         let of_each_line = self.search_each_line(moment, |line, from| {
-            line.find_next_occurrence(from, false).ok()
+            line.search(from, false, Cron::find_next_occurrence)
         });
         of_each_line.min().unwrap_or(Moment::MAX)
     }
@@ -209,7 +242,7 @@ impl Calendar {
     fn search_each_line<C: Clock>(
         &self,
         moment: Moment<C>,
-        find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
+        find: impl Fn(&Line, &ZonedDateTime) -> Option<ZonedDateTime>,
     ) -> impl Iterator<Item = Moment<C>> {
         let from = Timestamp::from_second(moment.unix_millis().div_euclid(1000))
             .ok()
@@ -269,7 +302,7 @@ pub(crate) fn named_zone(name: &str) -> Option<TimeZone> {
         .ok()
 }
 
-fn parse_line(fields: &[&str]) -> Result<Cron, String> {
+fn parse_line(fields: &[&str]) -> Result<Line, String> {
     let needs_both_days = match fields {
         [name] if name.starts_with('@') => false,
         // The two day fields are ORed only if neither starts with `*` (crontab(5)).
@@ -288,15 +321,22 @@ fn parse_line(fields: &[&str]) -> Result<Cron, String> {
         .sloppy_ranges(true)
         .fixed_time_rule(FixedTimeRule::NoWildcard)
         .build();
-    let line = parser.parse(&fields.join(" ")).map_err(|_| {
+    let cron = parser.parse(&fields.join(" ")).map_err(|_| {
         "expected minute (0-59), hour (0-23), day (1-31), month (1-12) and weekday (0-7), or a \
          name such as @daily"
     })?;
 
     let start = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
-    line.find_next_occurrence(&start, true)
+    cron.find_next_occurrence(&start, true)
         .map_err(|_| Calendar::NEVER)?;
-    Ok(line)
+
+    let time_of_day = fields.get(..2).unwrap_or_default();
+    let has_fixed_steps = time_of_day.iter().any(|field| field.contains(['/', '*']))
+        && !time_of_day.iter().any(|field| field.starts_with('*'));
+    Ok(Line {
+        cron,
+        has_fixed_steps,
+    })
 }
 
 impl fmt::Display for Calendar {
@@ -338,6 +378,12 @@ mod tests {
             30 2 * * *             | 10-31 02:10:00+01 | 10-31 02:30+02 | 11-01 02:30+01
             30 2 * * *             | 10-31 02:30:01+01 | 10-31 02:30+02 | 11-01 02:30+01
             30 2,14 * * *          | 10-31 02:30:01+01 | 10-31 02:30+02 | 10-31 14:30+01
+            0 2-22/4 * * *         | 10-31 02:00:01+02 | 10-31 02:00+02 | 10-31 06:00+01
+            0 2-22/4 * * *         | 10-31 02:00:01+01 | 10-31 02:00+02 | 10-31 06:00+01
+            0 2-22/4 * * *         | 03-28 03:00:01+02 | 03-27 22:00+01 | 03-28 06:00+02
+            0-59/20 2 * * *        | 10-31 02:30:00+01 | 10-31 02:40+02 | 11-01 02:00+01
+            0-59/20 * * * *        | 10-31 02:30:00+01 | 10-31 02:20+01 | 10-31 02:40+01
+            0 */2 * * *            | 10-31 02:00:01+02 | 10-31 02:00+02 | 10-31 02:00+01
             */30 * * * *           | 10-31 02:30:01+02 | 10-31 02:30+02 | 10-31 02:00+01
             */30 * * * *           | 10-31 02:00:01+01 | 10-31 02:00+01 | 10-31 02:30+01";
         for line in table.lines() {
