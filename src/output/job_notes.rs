@@ -36,8 +36,10 @@ impl Console {
     pub(crate) fn print_note(self, key: &Key, note: &Note) {
         let line = describe_note(key, note);
         let is_warning = match note {
-            // Only somebody who waits at a terminal needs to know.
-            Note::StillRecording(..) => return self.advise(&line),
+            // Somebody who is looking is told at once. Cron's mail waits, so that a short outage sends none.
+            Note::StillRecording(..) if !self.is_watched() => return,
+            Note::RecordingAfterExpiry(..) if self.is_watched() => return,
+            Note::StillRecording(..) | Note::RecordingAfterExpiry(..) => true,
             Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => false,
             // Trouble that may be transient is not worth an email.
             Note::RenewalsFailing(..) | Note::Recovered => !self.mailed,
@@ -79,10 +81,12 @@ fn describe_note(key: &Key, note: &Note) -> String {
              have run at the same time"
         ),
         Note::StillRecording(why, left) => format!(
-            "job \"{key}\" has finished, but dblock cannot record that yet; it will keep trying for \
-             up to {} so that no other host repeats the job (press Ctrl-C to give up): {why}",
-            format_duration(*left)
+            "{} (press Ctrl-C to give up): {why}",
+            describe_lingering(key, *left)
         ),
+        Note::RecordingAfterExpiry(why, left) => {
+            format!("{}: {why}", describe_lingering(key, *left))
+        }
         Note::NotReleased(why, Duration::ZERO) => format!(
             "warning: the lock on \"{key}\" could not be released before it expired, so another \
              host may repeat the job: {why}"
@@ -96,4 +100,12 @@ fn describe_note(key: &Key, note: &Note) -> String {
              the store fails over, another host may repeat the job: {why}"
         ),
     }
+}
+
+fn describe_lingering(key: &Key, left: Duration) -> String {
+    format!(
+        "warning: job \"{key}\" has finished, but dblock cannot record that yet; it will keep trying \
+         for up to {} so that no other host repeats the job",
+        format_duration(left)
+    )
 }

@@ -99,6 +99,8 @@ pub(crate) struct Supervisor {
     standbys_wait_until: Option<Tick>,
     /// How often the success of such a job could not be recorded.
     failures_to_record: u32,
+    /// Whether one of those failures came after the lease had expired.
+    has_outlived_lease: bool,
     is_enclosing_lease_at_risk: bool,
 }
 
@@ -122,6 +124,7 @@ impl Supervisor {
             signal_for_the_rest: None,
             standbys_wait_until: None,
             failures_to_record: 0,
+            has_outlived_lease: false,
             is_enclosing_lease_at_risk: false,
         };
         let first = machine.handle_all(Vec::new(), now);

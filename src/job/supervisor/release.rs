@@ -41,7 +41,7 @@ impl Supervisor {
         }
     }
 
-    /// Gives the release up, or tells the user, once, why dblock has not exited after the success of a scheduled job.
+    /// Gives the release up, or tells the user why dblock has not exited after the success of a scheduled job.
     pub(super) fn on_failed_release(
         &mut self,
         error: String,
@@ -58,8 +58,17 @@ impl Supervisor {
         };
 
         self.failures_to_record = self.failures_to_record.saturating_add(1);
-        if self.failures_to_record == FAILURES_BEFORE_NOTE && !self.lease.is_over() {
-            actions.push(Action::Say(Note::StillRecording(error, deadline - now)));
+        if self.lease.is_over() {
+            return;
+        }
+
+        let left = deadline - now;
+        if self.failures_to_record == FAILURES_BEFORE_NOTE {
+            actions.push(Action::Say(Note::StillRecording(error.clone(), left)));
+        }
+        if now >= self.lease.expires_at() && !self.has_outlived_lease {
+            self.has_outlived_lease = true;
+            actions.push(Action::Say(Note::RecordingAfterExpiry(error, left)));
         }
     }
 

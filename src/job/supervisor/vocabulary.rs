@@ -163,6 +163,8 @@ pub(crate) enum Note {
     LostBefore,
     /// The success of a scheduled job cannot be recorded; dblock keeps trying for this long.
     StillRecording(String, Duration),
+    /// The same, and the lease has expired, so only this process can keep the job from being repeated.
+    RecordingAfterExpiry(String, Duration),
     /// The lease could not be released; it expires after this time.
     NotReleased(String, Duration),
     /// The lease is released, but the replicas have not confirmed how the job has ended.

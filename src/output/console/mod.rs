@@ -60,11 +60,16 @@ impl Console {
         !is_interactive() && !self.verbose
     }
 
+    /// Returns whether somebody reads the messages as they are printed, or has asked for all of them.
+    pub(super) fn is_watched(self) -> bool {
+        self.verbose || self.reviews_input || prints_to_terminal()
+    }
+
     /// Points out input that is valid but doubtful, if somebody is looking. Cron would mail the
     /// line after every run, and the input may well be right.
     pub(crate) fn advise(self, advice: &dyn Display) {
         let line = format!("warning: {advice}");
-        if self.verbose || self.reviews_input || prints_to_terminal() {
+        if self.is_watched() {
             self.warn(&line);
         } else if let Ok(mut withheld) = WITHHELD_ADVICE.lock() {
             withheld.push(line);

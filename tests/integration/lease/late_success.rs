@@ -14,6 +14,7 @@ use crate::support::store::{Gate, TestStore};
 use crate::support::wait;
 
 const TTL: Duration = Duration::from_secs(9);
+const LINGERS: &str = "has finished, but dblock cannot record that yet";
 
 /// Hosts with one daily job, which runs until its gate opens.
 struct Hosts<'a> {
@@ -47,7 +48,7 @@ impl<'a> Hosts<'a> {
     }
 
     /// Starts a holder and a standby, begins the outage, and lets the job succeed. Returns both once
-    /// the lease has expired.
+    /// the lease has expired, and the holder has said why it is still there.
     fn succeed_during(&self, urls: [&str; 2], begin_outage: impl FnOnce()) -> [Running; 2] {
         let mut holder = self.start(urls[0]);
         let job = holder.job();
@@ -58,16 +59,17 @@ impl<'a> Hosts<'a> {
         let expiry = Instant::now() + TTL + Duration::from_secs(2);
         self.gate.open();
         wait::until("the job to end, and its lease to expire", || {
-            wait::check(!job.is_alive() && Instant::now() > expiry, holder.facts())
+            let has_said_so = holder.facts().contains(LINGERS);
+            let has_expired = Instant::now() > expiry && has_said_so;
+            wait::check(!job.is_alive() && has_expired, holder.facts())
         });
         [holder, standby]
     }
 
     #[track_caller]
-    fn assert_one_success(&self, hosts: [Running; 2]) {
-        for host in hosts {
-            host.wait().code(0).quiet();
-        }
+    fn assert_one_success(&self, [holder, standby]: [Running; 2]) {
+        holder.wait().code(0).one_line(&[LINGERS]);
+        standby.wait().code(0).quiet();
         assert_eq!(self.runs(), 1);
         self.fleet.dblock("status --check $K").code(0);
     }
@@ -169,6 +171,26 @@ fn slow_the_standby_restarts_the_job_after_15_seconds_if_its_host_has_died() {
     standby.wait_within(wait::LIMIT * 2).code(0);
     assert!(back_at.elapsed() >= Duration::from_secs(15));
     assert_eq!(hosts.runs(), 2);
+}
+
+#[test]
+fn an_outage_that_ends_before_the_lease_sends_no_mail() {
+    let fleet = Fleet::on(TestStore::on_one_server());
+    let (url, link) = through_a_proxy(&fleet);
+    let gate = fleet.store.gate();
+    let line = "dblock run --key $K --every 1d -- sh -c \"$JOB\"";
+    let call = fleet.shell(line).env("DBLOCK_URL", &url);
+    let mut holder = call.env("JOB", format!("echo $$; {}", gate.wait())).start();
+    holder.job();
+
+    link.refuse();
+    let before = link.connections();
+    gate.open();
+    wait::until("several attempts to record the success", || {
+        wait::check(link.connections() > before + 2, holder.facts())
+    });
+    link.pass();
+    holder.wait().code(0).quiet();
 }
 
 #[test]

@@ -226,13 +226,28 @@ fn a_scheduled_success_is_retried_while_the_standbys_wait_and_says_so_once() {
     let (end, notes) = fail_releases(&mut ended_with_standbys(0), &unavailable(), at(700_000));
     assert_eq!(end, at(600_000));
     assert!(
-        matches!(notes[..], [Note::StillRecording(..), Note::NotReleased(..)]),
+        matches!(
+            notes[..],
+            [
+                Note::StillRecording(..),
+                Note::RecordingAfterExpiry(..),
+                Note::NotReleased(..)
+            ]
+        ),
         "{notes:?}"
     );
 
     let (end, notes) = fail_releases(&mut ended_with_standbys(1), &unavailable(), at(700_000));
     assert_eq!(end, at(8200));
     assert!(matches!(notes[..], [Note::NotReleased(..)]), "{notes:?}");
+}
+
+#[test]
+fn the_note_for_unattended_runs_waits_until_the_lease_has_expired() {
+    let mut machine = ended_with_standbys(0);
+    let expiry = machine.lease.expires_at();
+    let (_, notes) = fail_releases(&mut machine, &unavailable(), expiry);
+    assert!(matches!(notes[..], [Note::StillRecording(..)]), "{notes:?}");
 }
 
 #[test]
