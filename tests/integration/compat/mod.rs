@@ -165,10 +165,17 @@ beside_older_format!(
     services::the_record_of_a_service_stays
 );
 
+beside_older_format!(
+    beside_9830a91f,
+    "9830a91f",
+    services::the_record_of_a_service_stays,
+    state::an_old_host_keeps_the_record_of_a_move
+);
+
 /// The latest release.
-mod beside_d75dfe04 {
+mod beside_e847b8a2 {
     beside_format!(
-        "d75dfe04",
+        "e847b8a2",
         cross::a_waiter_is_served,
         cross::a_job_is_stopped_by_force,
         cross::a_script_is_stopped_by_force,
@@ -190,7 +197,7 @@ mod beside_d75dfe04 {
         upgrade::init_needs_no_more_rights
     );
     on_stores!(
-        "d75dfe04",
+        "e847b8a2",
         [row_lock: RowLock, postgres_session_lock: SessionLock],
         [
             cross::a_waiter_is_served,
@@ -206,11 +213,11 @@ mod beside_d75dfe04 {
         ]
     );
     decade!(
-        "d75dfe04",
+        "e847b8a2",
         a_new_store_is_still_trimmed,
         [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
     );
-    checks!("d75dfe04", [
+    checks!("e847b8a2", [
         corpus: corpus::every_difference_is_listed,
         options: options::every_option_is_still_accepted,
         short_runs_of_a_service: services::short_runs_that_end_cleanly_begin_no_incident
