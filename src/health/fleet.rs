@@ -8,9 +8,6 @@ use crate::records::roster::{RosterEntry, RunLimits};
 use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
-/// The first version whose hosts appear in rosters.
-const FIRST_VERSION_WITH_ROSTER: [u8; 3] = [0, 3, 0];
-
 /// How many hosts have to follow each other before their names count as short-lived. Two are just
 /// a host and its replacement.
 const GENERATIONS_MIN: usize = 3;
@@ -207,21 +204,9 @@ fn scheduled_jobs<'a>(
     mark_short_lived(&entries, &mut jobs);
     add_differences(&mut jobs);
 
-    // A start is recorded only when it ends, and one of version 0.2.11 not at all.
-    let mut unrecorded = holders_and_waiters(key, overview);
-    if let Some((host, at)) = state.job.last_success()
-        && state
-            .success_version
-            .is_some_and(|version| version < FIRST_VERSION_WITH_ROSTER)
-    {
-        unrecorded.push((
-            host,
-            HostJob::new(key, Role::Starts, state.success_version, at),
-        ));
-    }
-
     let has_short_lived = jobs.iter().any(|(_, job)| job.is_short_lived);
-    for (host, mut newer) in unrecorded {
+    // A start is recorded only when it ends.
+    for (host, mut newer) in holders_and_waiters(key, overview) {
         match jobs.iter_mut().find(|(known, _)| *known == host) {
             Some((_, job)) if job.last_seen < newer.last_seen => {
                 job.role = newer.role;
@@ -339,11 +324,6 @@ fn keys_of_peers_only<'a>(
     host: &Host<'a>,
     keys_by_hosts: &BTreeMap<BTreeSet<&str>, Vec<&'a Key>>,
 ) -> Vec<&'a Key> {
-    // A host without a roster entry may start any job unseen.
-    if host.version < Some(FIRST_VERSION_WITH_ROSTER) {
-        return Vec::new();
-    }
-
     let mut shared: BTreeMap<&str, usize> = BTreeMap::new();
     for (hosts, keys) in keys_by_hosts
         .iter()

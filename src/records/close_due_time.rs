@@ -8,7 +8,7 @@ use super::resolution::Resolution;
 use super::schedule_row::ScheduleRow;
 use super::stamp::Stamp;
 use crate::lock::rules::Rows;
-use crate::lock::{Entry, Now, to_millis};
+use crate::lock::{Entry, Now};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Records the end of a job in its key's schedule. A success, even an unscheduled one, becomes
@@ -48,7 +48,6 @@ pub(crate) struct ResolveRequest<'a> {
     pub by: &'a str,
     pub reason: &'a str,
     pub due: Stamp,
-    pub is_interval: bool,
     /// When a success for the due time would have ended.
     pub since: StoreTime,
     /// The due time of the last real success.
@@ -69,16 +68,15 @@ impl JobRecords {
             reason: resolved.reason.to_owned(),
             at: now.store_time(),
             since: Some(resolved.since),
-            interval: resolved.is_interval.then(|| to_millis(self.interval)),
+            interval: None,
             success: self.last_success.clone(),
             last_due: resolved.last_due,
         };
         resolution.write(rows, now);
 
         let mut row = row.into_resolved(now);
-        if resolved.is_interval {
-            row.set_period(self.interval_for_earlier_versions(resolved.since, now.store_time()));
-        }
+        // An earlier resolution may have left a shorter one in the row.
+        row.set_period(self.interval);
 
         self.note = ScheduleNote {
             token: self.note.token,
@@ -88,15 +86,5 @@ impl JobRecords {
             ..ScheduleNote::default()
         };
         self.write(row, rows, now);
-    }
-
-    /// Earlier versions count the interval from `now`. With the shorter interval they find the job overdue
-    /// at the same moment as later versions, so that the alerts agree.
-    fn interval_for_earlier_versions(&self, since: StoreTime, now: StoreTime) -> Duration {
-        let interval = match self.grace() {
-            Some(_) => (since + self.interval).since(now),
-            None => (since + self.interval * 5 / 4).since(now) * 4 / 5,
-        };
-        interval.max(Duration::from_secs(1))
     }
 }

@@ -21,8 +21,8 @@ pub(crate) struct Resolution {
     pub at: StoreTime,
     /// The moment from which the next due time counts. The row can only have the time of its writing.
     pub(super) since: Option<StoreTime>,
-    /// The job's real interval in milliseconds. The schedule's row has a shorter one, to make up
-    /// for a timestamp that is later than `since`.
+    /// The job's real interval in milliseconds. Only versions up to 0.4.0 write it, and they put a shorter one
+    /// into the schedule's row.
     pub(super) interval: Option<u64>,
     /// The host of the last success, and its end.
     pub(super) success: Option<(String, StoreTime)>,

@@ -135,14 +135,6 @@ impl ScheduleRow {
         self.0.grant.token
     }
 
-    /// Returns the version of the dblock that had the last success, if there has been one.
-    pub(crate) fn last_success_version(&self) -> Option<[u8; 3]> {
-        if self.last_success_host().is_none() || self.is_resolved() {
-            return None;
-        }
-        self.0.grant.owner.dblock_version()
-    }
-
     /// Returns a random number that changes with each success. Only a copy of this store has the same.
     pub(crate) fn fingerprint(&self) -> u32 {
         crc32fast::hash(self.0.grant.owner.as_str().as_bytes())

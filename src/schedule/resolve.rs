@@ -42,7 +42,6 @@ pub(crate) fn resolve(
         by,
         reason,
         due: job.stamp_to_resolve(&start),
-        is_interval: start.is_interval(),
         since: job.assumed_end_of_run(&start),
         last_due: job.last_success_before(&start.for_next_due_time()),
     };

@@ -21,8 +21,6 @@ pub struct ScheduleState {
     /// What only the advice reads.
     pub(super) evidence: Evidence,
     pub(super) roster: Roster,
-    /// The version of dblock on the host of the last success.
-    pub(crate) success_version: Option<[u8; 3]>,
     /// See [`ScheduleRow::fingerprint`].
     pub(crate) fingerprint: u32,
     /// The answer to an invocation that has checked in.
@@ -73,7 +71,6 @@ impl ScheduleState {
         let job = ScheduledJob::read(row, rows, now);
         let mut state = Self {
             roster: Roster::read(rows, &job.records),
-            success_version: row.last_success_version(),
             job,
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
