@@ -197,13 +197,17 @@ impl JobRecords {
         self.repeats.wait = wait.map(to_millis);
     }
 
-    /// Returns the first name in the `--prefer` of the scheduler's last run.
+    /// Returns the first name in the `--prefer` of the scheduler's last run. It is empty if the list was.
     pub(crate) fn preferred_host(&self) -> Option<&str> {
         self.repeats.preferred.as_deref()
     }
 
-    pub(crate) fn set_preferred_host(&mut self, name: Option<String>) {
-        self.repeats.preferred = name;
+    pub(crate) fn set_preferred_host(&mut self, name: Option<&str>) {
+        self.repeats.preferred = name.map(str::to_owned);
+    }
+
+    pub(crate) fn set_no_order_of_hosts(&mut self) {
+        self.set_preferred_host(Some(""));
     }
 
     /// Returns the offset from UTC of the next due time, in seconds, if the zone has no name.

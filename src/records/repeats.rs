@@ -55,7 +55,7 @@ pub(crate) struct Repeats {
     /// again.
     #[serde(rename = "obeyed", skip_serializing_if = "is_default")]
     pub(super) is_cron_tz_obeyed: Option<bool>,
-    /// The first name in the `--prefer` of the scheduler's last run.
+    /// The first name in the `--prefer` of the scheduler's last run, or the empty name for an empty list.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) preferred: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -64,10 +64,10 @@ pub(crate) struct Repeats {
     /// can tell a removed job from a store that has lost its data. Versions before 0.3.0 drop it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) retired: Option<StoreTime>,
-    /// When a scheduler's invocation of an interval job was skipped more than a quarter of the interval
-    /// into a pause, which lengthens that pause. Version 0.3.0 drops it, and always has the long pause.
+    /// When the last catch-up of an interval job was invoked. It counts only while the last success has the
+    /// same time, so no later run has to remove it. Earlier versions drop it.
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) skipped: Option<StoreTime>,
+    pub(super) catch_up: Option<StoreTime>,
     /// In the order of their due times.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) restarts: Vec<Restart>,

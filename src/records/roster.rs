@@ -63,6 +63,11 @@ impl RosterEntry {
         starts.max().unwrap_or(self.first_seen)
     }
 
+    /// A Pod never is, because it gets a new name for each run.
+    pub(crate) fn was_seen_twice(&self) -> bool {
+        self.first_seen < self.last_seen()
+    }
+
     pub(crate) fn line(&self, every: &str) -> Option<&SeenLine> {
         self.lines.iter().find(|line| line.every == every)
     }

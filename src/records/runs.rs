@@ -252,6 +252,11 @@ impl JobRecords {
         self.note.failures = 0;
     }
 
+    /// Keeps the failures of the last tried due time counting, although a run has just succeeded.
+    pub(crate) fn reopen_last_tried_due(&mut self) {
+        self.note.done = false;
+    }
+
     pub(crate) fn use_up_try(&mut self) {
         self.note.failures = self.note.failures.saturating_add(1);
     }
@@ -306,13 +311,13 @@ impl JobRecords {
         self.repeats.stopped = token.0;
     }
 
-    /// Returns when a scheduler's invocation of an interval job was last skipped well into a pause.
-    pub(crate) fn skip_in_pause(&self) -> Option<StoreTime> {
-        self.repeats.skipped
+    /// Returns whether the last success of an interval job made up for a missed start.
+    pub(crate) fn was_catch_up(&self, success: SuccessBegin) -> bool {
+        self.repeats.catch_up == Some(success.invoked)
     }
 
-    pub(crate) fn set_skip_in_pause(&mut self, at: StoreTime) {
-        self.repeats.skipped = Some(at);
+    pub(crate) fn mark_catch_up(&mut self, success: SuccessBegin) {
+        self.repeats.catch_up = Some(success.invoked);
     }
 
     /// Records the end of a run that could not do so itself.

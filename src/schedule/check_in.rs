@@ -9,6 +9,7 @@ use super::decision::decide::{CheckIn, Decision, Stage, decide};
 use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
+use super::decision::preference::HostOrder;
 use super::decision::progress::is_blocked_or_leased;
 use super::decision::shared_runs::SharedRun;
 use super::decision::skip_reason::SkipReason;
@@ -29,21 +30,12 @@ impl CheckIn {
         let stored = state.job.records.clone();
 
         let holders = rules::holders(rows, now);
-        let is_first_call = self.stage == Stage::Arriving && !self.start.admission.has_arrived;
+        let is_first_call = self.is_first();
         let mut call = self.clone();
-        if is_first_call && self.start.policy.orders_hosts_by_name {
-            call.start.policy.preference = state.preference_by_name(&self.start);
+        if is_first_call {
+            call.start.policy.preference = state.preference_of(&self.start);
         }
         let decision = decide(&state.job, &call, &holders);
-        if decision
-            .skip_reason
-            .as_ref()
-            .is_some_and(SkipReason::is_served)
-        {
-            state
-                .job
-                .note_skip_in_pause(&decision.start, &holders, self.waited);
-        }
         let is_arriving_or_running =
             is_first_call || decision.token_of_new_run(self.stage).is_some();
         let mut answer = state.record_check_in(self.stage, decision, holders);
@@ -147,6 +139,7 @@ impl ScheduleState {
             start,
             holders,
             skip_reason: decision.skip_reason,
+            lets_others_go_first: decision.lets_others_go_first,
             polls: decision.polls,
             remarks,
         }
@@ -214,8 +207,10 @@ impl ScheduledJob {
         if !is_manual {
             self.records.set_has_try_limit(limits_starts);
             self.records.set_wait_limit(start.policy.latest_start);
-            self.records
-                .set_preferred_host(start.policy.preferred_host.clone());
+            match &start.policy.host_order {
+                HostOrder::None => self.records.set_no_order_of_hosts(),
+                order => self.records.set_preferred_host(order.preferred_host()),
+            }
         }
 
         if start.policy.at_most_once {

@@ -133,6 +133,20 @@ impl ScheduledJob {
 
         self.uncount_interruption(entry, start);
         self.mark_due_time_as_last_tried(start);
+        let has_later_failures = self.has_failures_in_later_interval(start);
+        if entry.succeeded() && start.is_interval() {
+            // An outage may delay this record, so the check-in's time is the better one.
+            let invoked = start.admission.invoked_at;
+            let begin = SuccessBegin {
+                invoked: invoked.unwrap_or(self.invocation_time_of(entry)),
+                granted: self.now - entry.held,
+                is_manual: start.trigger.is_manual(),
+            };
+            self.note_success_begin(begin, start);
+        } else if entry.succeeded() {
+            self.records.set_success_begin(None);
+        }
+
         self.records.finish_run(
             entry,
             start.due_at,
@@ -147,18 +161,21 @@ impl ScheduledJob {
 
         if entry.succeeded() {
             self.records.due_record_or_add(start).mark_done();
-            // An outage may delay this record, so the check-in's time is the better one.
-            let invoked = start.admission.invoked_at;
-            let begin = SuccessBegin {
-                invoked: invoked.unwrap_or(self.invocation_time_of(entry)),
-                granted: self.now - entry.held,
-                is_manual: start.trigger.is_manual(),
-            };
-            self.records
-                .set_success_begin(Some(begin).filter(|_| start.is_interval()));
+            if has_later_failures {
+                self.records.reopen_last_tried_due();
+            }
         } else if uses_up_a_try(entry, start) {
             self.records.use_up_try();
         }
+    }
+
+    /// Returns whether runs of a later interval have failed while this invocation was suspended. The pause after
+    /// its success is then over already, so that interval may be tried again, and its failures still count.
+    fn has_failures_in_later_interval(&self, start: &ScheduledStart) -> bool {
+        start.is_interval()
+            && self.failed_tries(start).is_some_and(|tried| {
+                tried.failures > 0 && tried.stamp.at.since(start.due_at) >= start.period() / 2
+            })
     }
 
     /// A run that reports its end after its lease has expired may already have a successor, which has

@@ -29,7 +29,7 @@ pub(super) fn now(minute: u32) -> Now {
     store_time(at(minute))
 }
 
-fn store_time(time: StoreTime) -> Now {
+pub(super) fn store_time(time: StoreTime) -> Now {
     let day = time.unix_millis();
     Now { clock: day, day }
 }
@@ -166,6 +166,23 @@ impl TestKey {
         minute: u32,
     ) -> CheckedIn {
         self.apply(start, stage, now(minute))
+    }
+
+    /// Lets an invocation check in some time after it was started, by a right clock.
+    pub(super) fn check_in_after_wait(
+        &mut self,
+        start: &ScheduledStart,
+        stage: Stage,
+        waited: Duration,
+    ) -> CheckedIn {
+        let call = CheckIn {
+            key: key_name(),
+            start: start.clone(),
+            waited,
+            stage,
+        };
+        let now = store_time(start.started.taken_as_store_time() + waited);
+        *call.apply(&mut self.rows, now).answer.expect("an answer")
     }
 
     pub(super) fn check_out(

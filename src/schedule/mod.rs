@@ -33,6 +33,8 @@ mod fixtures;
 mod hangs;
 mod hosts;
 mod identity;
+#[cfg(test)]
+mod interval_stories;
 mod long_runs;
 mod maintenance;
 mod missed;
@@ -50,12 +52,14 @@ pub(crate) use decision::calendar::named_zone;
 pub(crate) use decision::decide::{CheckIn, Stage};
 pub(crate) use decision::due::{Every, ScheduledStart};
 pub(crate) use decision::due::{default_grace, is_a_day_after};
-pub(crate) use decision::preference::{Preference, is_name_of};
+pub(crate) use decision::preference::{HostOrder, Preference, is_name_of};
 pub(crate) use decision::progress::{is_too_long, is_usual_duration, may_have_processes};
 pub(crate) use decision::skip_reason::SkipReason;
 pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};
 pub(crate) use declaration::{DeclaredJob, Declarer, declare};
-pub(crate) use hosts::{HostFinding, HostTrouble, Sighting, forget_host, mark_notice_sent};
+pub(crate) use hosts::{
+    FirstHost, HostFinding, HostTrouble, Sighting, forget_host, mark_notice_sent,
+};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;
 pub(crate) use missed::{MISSED_MAX, MissKind};

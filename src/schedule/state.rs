@@ -36,6 +36,8 @@ pub(crate) struct CheckedIn {
     pub holders: Vec<Holder>,
     /// Why the invocation need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
+    /// Whether the invocation has to wait for the hosts before it, and then to repeat this check-in.
+    pub lets_others_go_first: bool,
     /// Whether the invocation should check in again later, instead of requesting the lock now.
     pub polls: bool,
     pub remarks: Remarks,

@@ -12,7 +12,7 @@
 //! | `network.rs` | store calls and network faults |
 //! | `queue.rs` | a queue that answers at random |
 //! | `dice.rs` | the source of all decisions |
-//! | `fleet/` | a second simulation: days of a whole fleet, judged by six rules |
+//! | `fleet/` | a second simulation: days of a whole fleet, judged by seven rules |
 
 #![expect(
     clippy::print_stdout,
@@ -111,6 +111,9 @@ fn seeds_that_once_broke_a_promise_keep_them_all() {
 
     // A late run succeeds after the first try for the next due time, and rightly counts for that.
     replay(scenario::stormy_schedule, 95_271);
+
+    // A suspended start of the previous interval succeeds between two failures of the next one.
+    replay(scenario::stormy_schedule, 2_602_303);
 }
 
 /// Visits every state that two hosts can reach with a given number of faults.

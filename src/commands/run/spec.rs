@@ -24,7 +24,7 @@ use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
 use crate::output::{self, Console};
 use crate::records::{Condition, JobIdentity, Origin, RunDetails};
 use crate::schedule::{
-    Every, Preference, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
+    Every, HostOrder, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
 };
 use crate::store::RunContext;
 use crate::system::processes::Scope;
@@ -396,22 +396,14 @@ fn epilogue_from(args: &RunOptions, settings: Option<&config::Settings>) -> Epil
 }
 
 fn policy_from(args: &RunOptions) -> RunPolicy {
-    let mut policy = RunPolicy {
+    RunPolicy {
         tries: tries_from(args),
         grace: args.grace,
         at_most_once: args.at_most_once,
         latest_start: args.lock.wait.flatten(),
-        orders_hosts_by_name: args.prefer.is_none(),
+        host_order: HostOrder::from_list(args.prefer.as_deref()),
         preference: None,
-        preferred_host: None,
-    };
-
-    if let Some(hosts) = &args.prefer {
-        let this_host = config::claimant(&[], None).host;
-        policy.preference = Preference::for_host(hosts, &this_host);
-        policy.preferred_host = Preference::names(hosts).next().map(str::to_owned);
     }
-    policy
 }
 
 /// Returns the limit of failed runs for one due time. By default there is no retry, as under cron.

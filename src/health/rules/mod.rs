@@ -18,7 +18,7 @@ use crate::masking::without_passwords;
 use crate::output::sentences::{describe_obstacle, format_missed_times, note_suffix, user_at_host};
 use crate::output::text::{format_duration, sanitize};
 use crate::records::journal::Missed;
-use crate::schedule::{Mismatch, MissKind, ScheduleState, is_usual_duration};
+use crate::schedule::{FirstHost, Mismatch, MissKind, ScheduleState, is_usual_duration};
 use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 use crate::system::signals;
@@ -334,10 +334,14 @@ fn diagnose_failing(facts: Facts<'_>) -> Option<Diagnosis> {
     };
 
     if let Some(schedule) = facts.schedule
-        && let Some(host) = schedule.job.preferred_host_that_failed()
+        && let Some(first) = schedule.first_host_that_failed()
     {
+        let (host, role) = match first {
+            FirstHost::Preferred(host) => (host, "the preferred host"),
+            FirstHost::ByName(host) => (host, "the first host by name"),
+        };
         diagnosis.headline += &format!(
-            "; {} is the preferred host, so it will get the next run too",
+            "; {} is {role}, so it will get the next run too",
             sanitize(host)
         );
         let task = NextStep::Sentence(format!("see \"One host is broken\" in {}", guide!("tasks")));

@@ -101,37 +101,22 @@ impl Acquisition {
             start,
             holders,
             skip_reason,
+            lets_others_go_first,
             polls,
             remarks,
         } = *answer;
 
+        self.store_contact.note_success();
+        self.check_ins.update_remarks(remarks);
+        if lets_others_go_first {
+            return self.wait_for_preferred_hosts(&start, now);
+        }
+
         if self.check_ins.stage_before_attempt() == Some(Stage::Arriving) {
-            // Without `--prefer`, only the store knows which hosts go first.
-            if let Some(own) = &mut self.wanted.scheduled_start {
-                own.policy.preference.clone_from(&start.policy.preference);
-            }
-            let head_start = self
-                .scheduled_start()
-                .map(ScheduledStart::delay_for_preferred_hosts)
-                .unwrap_or_default();
-            let until = self.started + head_start;
-            if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
-                // After the pause, this invocation repeats its `Stage::Arriving` check-in.
-                if let Some(waiting) = &mut self.wanted.scheduled_start {
-                    waiting.admission.has_arrived = true;
-                    waiting.admission.last_retirement = start.admission.last_retirement;
-                }
-                self.store_contact.note_success();
-                self.check_ins.update_remarks(remarks);
-                return self.pause_within_wait(until, NextCall::Acquire);
-            }
             // The schedule state may have changed the due time.
             self.wanted.wait_limit = WaitLimit::For(start.wait_limit());
         }
-
-        self.store_contact.note_success();
         self.wanted.scheduled_start = Some(start.clone());
-        self.check_ins.update_remarks(remarks);
 
         match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
@@ -156,6 +141,21 @@ impl Acquisition {
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
         }
+    }
+
+    /// Pauses for the hosts that go first. After the pause, this invocation repeats its first check-in, which
+    /// may then choose another due time. So it keeps only what that check-in cannot find again.
+    fn wait_for_preferred_hosts(&mut self, answered: &ScheduledStart, now: Tick) -> Step {
+        let mut until = now;
+        if let Some(own) = &mut self.wanted.scheduled_start {
+            own.policy
+                .preference
+                .clone_from(&answered.policy.preference);
+            own.admission.has_arrived = true;
+            own.admission.last_retirement = answered.admission.last_retirement;
+            until = now + own.delay_after_first_answer(now - self.started);
+        }
+        self.pause_within_wait(until, NextCall::Acquire)
     }
 
     fn refuse_or_go_on(

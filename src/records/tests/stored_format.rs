@@ -690,13 +690,20 @@ fn repeats_with_a_fast_clock_a_preferred_host_and_an_edit() {
 }
 
 #[test]
-fn repeats_with_a_skip_that_lengthens_a_pause() {
+fn repeats_with_a_catch_up_and_no_order_of_hosts() {
     let repeats = Repeats {
-        skipped: Some(time(7)),
+        preferred: Some(String::new()),
+        catch_up: Some(time(7)),
         ..Repeats::default()
     };
-    let json = r#"{"skipped":7}"#;
+    let json = r#"{"preferred":"","catch_up":7}"#;
     assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+}
+
+#[test]
+fn repeats_with_the_skipped_start_that_only_0_4_0_reads() {
+    let repeats: Repeats = crate::records::codec::decode(r#"{"wait":5,"skipped":7}"#);
+    assert_eq!(repeats.wait, Some(5));
 }
 
 #[test]

@@ -14,7 +14,7 @@ impl Observer<'_> {
         }
         let policy = &start.policy;
         let is_behind = policy.preference.is_some();
-        let first_host = policy.preferred_host.as_deref().filter(|_| is_behind);
+        let first_host = policy.host_order.preferred_host().filter(|_| is_behind);
         self.evidence
             .origins
             .set_absent_preferred_host(first_host, start.due_at);

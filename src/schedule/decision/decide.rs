@@ -24,6 +24,13 @@ pub(crate) struct CheckIn {
     pub(crate) stage: Stage,
 }
 
+impl CheckIn {
+    /// Returns whether the store has answered no earlier check-in of the invocation.
+    pub(in crate::schedule) fn is_first(&self) -> bool {
+        self.stage == Stage::Arriving && !self.start.admission.has_arrived
+    }
+}
+
 /// How far an invocation has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stage {
@@ -45,6 +52,8 @@ pub(in crate::schedule) struct Decision {
     pub start: ScheduledStart,
     /// Why the invocation need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
+    /// Whether the invocation has to wait for the hosts before it, and then to repeat this check-in.
+    pub lets_others_go_first: bool,
     /// Whether the invocation should check in again later, instead of requesting the lock now.
     pub polls: bool,
     /// Whether the invocation takes one of the places in the key's queue.
@@ -111,7 +120,9 @@ pub(in crate::schedule) fn decide(
         .due_record(&start)
         .map_or(0, DueRecord::queue_places_taken);
     // The first places belong to the preferred hosts.
-    let lets_others_go_first = call.waited < call.start.delay_for_preferred_hosts();
+    let lets_others_go_first = may_be_needed
+        && call.is_first()
+        && !call.start.delay_after_first_answer(call.waited).is_zero();
     let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
     let polls = match call.stage {
         Stage::Arriving => may_be_needed && !has_queue_place && !start.trigger.is_manual(),
@@ -122,6 +133,7 @@ pub(in crate::schedule) fn decide(
     Decision {
         start,
         skip_reason,
+        lets_others_go_first,
         polls,
         takes_queue_place: call.stage == Stage::Arriving && may_be_needed && has_queue_place,
         clock,

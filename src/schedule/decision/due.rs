@@ -385,6 +385,16 @@ impl ScheduledStart {
         )
     }
 
+    /// Returns how long to wait for the preferred hosts from now on, if the store has first answered after
+    /// `waited`. An outage has held them up too, so their head start begins only now.
+    pub(crate) fn delay_after_first_answer(&self, waited: Duration) -> Duration {
+        let delay = self.delay_for_preferred_hosts();
+        let spare = self
+            .wait_limit()
+            .saturating_sub(waited + TIME_TO_GET_THE_LOCK);
+        delay.min(spare).max(delay.saturating_sub(waited))
+    }
+
     /// Returns how long an invocation may wait without becoming late. This counts from the due
     /// time, because the waits of a script's steps add up.
     fn remaining_grace(&self) -> Duration {

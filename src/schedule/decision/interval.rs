@@ -1,19 +1,17 @@
 //! How long a success keeps a job with an interval from running again. All times are the store's, so
 //! the hosts' clocks do not matter.
 //!
-//! The pause is short, so that a late success does not cost the next run: after a catch-up at 09:00, a daily
-//! job still runs at 02:00. But with `--every 3d` under a nightly entry, the job would then run every second
-//! night. The skip in the first night shows such an entry, and lengthens the pause.
+//! The pause lasts three quarters of the interval, so that `--every 3d` under a nightly entry runs the job
+//! every third night. It is shorter after a catch-up, so that a daily job that has run at 09:00 still runs
+//! at 02:00. Before you change these numbers, see `interval_stories.rs`.
 
 use std::time::Duration;
 
 use super::due::{MANUAL_RUN_COVERS, ScheduledStart};
 use super::job::ScheduledJob;
-use super::progress::renewing_run;
-use super::start::Trigger;
 use crate::lock::Holder;
 use crate::records::SuccessBegin;
-use crate::system::moment::StoreTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// What follows from a success.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +37,7 @@ impl ScheduledJob {
             .records
             .success_begin()
             .filter(|_| !is_lengthened)
-            .map(|run| pause_after(run, start, self.has_long_pause(run, start, waited)));
+            .map(|run| pause_after(run, start, self.records.was_catch_up(run)));
         let by_row = done_row.map(|row| self.pause_by_done_row(row, start));
 
         [by_records, by_row]
@@ -48,37 +46,23 @@ impl ScheduledJob {
             .find(|pause| self.now - waited < pause.ends)
     }
 
-    /// Returns whether a skip has lengthened the pause, or this invocation's skip is about to.
-    fn has_long_pause(&self, run: SuccessBegin, start: &ScheduledStart, waited: Duration) -> bool {
-        let arrival = self.now - waited;
-        let is_skipped = arrival < pause_after(run, start, false).ends;
-        let is_evidence = start.trigger == Trigger::Scheduler && is_skipped;
-        let lengthens = |skipped_at| lengthens_pause(skipped_at, run.invoked, start);
-        self.records.skip_in_pause().is_some_and(lengthens) || (is_evidence && lengthens(arrival))
-    }
-
-    /// Records an invocation that has arrived during a run or its pause, if that lengthens the pause.
-    pub(in crate::schedule) fn note_skip_in_pause(
+    /// Records how an invocation's successful run began. Call it before the run's end replaces the last success.
+    pub(in crate::schedule) fn note_success_begin(
         &mut self,
+        begin: SuccessBegin,
         start: &ScheduledStart,
-        holders: &[Holder],
-        waited: Duration,
     ) {
-        // A person or a reboot says nothing about how often the scheduler starts the job.
-        if !start.is_interval() || start.trigger != Trigger::Scheduler {
-            return;
-        }
-        // An invocation may give up waiting before a long run has succeeded.
-        let began = match (renewing_run(holders), self.records.success_begin()) {
-            (Some(run), _) if self.is_lease_of_job(run, Some(start)) => self.now - run.held,
-            (_, Some(success)) => success.invoked,
-            (_, None) => return,
+        // After a resolution, only the due time of the last success is left.
+        let previous = match self.records.success_begin() {
+            Some(previous) => Some(previous.invoked),
+            None => start.admission.last_due.map(HostTime::taken_as_store_time),
         };
+        let is_late = previous
+            .is_some_and(|previous| is_catch_up(begin.invoked.since(previous), start.period()));
 
-        let arrival = self.now - waited;
-        let lengthens = |skipped_at| lengthens_pause(skipped_at, began, start);
-        if lengthens(arrival) && !self.records.skip_in_pause().is_some_and(lengthens) {
-            self.records.set_skip_in_pause(arrival);
+        self.records.set_success_begin(Some(begin));
+        if is_late && !begin.is_manual {
+            self.records.mark_catch_up(begin);
         }
     }
 
@@ -97,15 +81,18 @@ impl ScheduledJob {
     }
 }
 
-/// Hosts may start a job within a quarter of the interval of each other, and still only once each.
-fn lengthens_pause(skipped_at: StoreTime, began: StoreTime, start: &ScheduledStart) -> bool {
-    let age = skipped_at.since(began);
-    age > start.period() / 4 && age < start.period() * 3 / 4
+/// Returns whether a run that begins `gap` after the previous success makes up for a start that was missed.
+/// Up to 15% late or a quarter early is on time, as after a random delay or a change of the clocks.
+fn is_catch_up(gap: Duration, interval: Duration) -> bool {
+    let Some(delay) = gap.as_millis().checked_rem(interval.as_millis()) else {
+        return false;
+    };
+    gap > interval && (15..75).contains(&(delay * 100 / interval.as_millis()))
 }
 
 /// The pause counts from when the run was invoked, and ends within three quarters of the interval. So
 /// however long the run was held up, its host's next invocation runs the job again.
-fn pause_after(run: SuccessBegin, start: &ScheduledStart, is_long: bool) -> Pause {
+fn pause_after(run: SuccessBegin, start: &ScheduledStart, is_catch_up: bool) -> Pause {
     let interval = start.period();
     let began = run.granted.min(run.invoked + interval / 4);
     let earliest_end = began + shortest_pause(run.is_manual, start);
@@ -113,7 +100,7 @@ fn pause_after(run: SuccessBegin, start: &ScheduledStart, is_long: bool) -> Paus
     let ends = if run.is_manual {
         earliest_end
     } else {
-        let percent = if is_long { 75 } else { 55 };
+        let percent = if is_catch_up { 55 } else { 75 };
         let length = interval
             .saturating_sub(start.grace())
             .min(interval * percent / 100);
@@ -138,10 +125,9 @@ fn shortest_pause(was_manual: bool, start: &ScheduledStart) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::Token;
     use crate::schedule::decision::due::{Every, MINUTE};
     use crate::schedule::fixtures::{TestKey, at, exited, interval, lease, now};
-    use crate::schedule::{Stage, record_run_end};
+    use crate::schedule::{Trigger, record_run_end};
 
     /// Returns the first minute at which `next` runs an hourly job again, after a success that was invoked at
     /// minute 600 and held up for some minutes.
@@ -160,30 +146,23 @@ mod tests {
     }
 
     /// Returns the minutes at which an hourly job runs, if it is started at these.
-    fn runs(starts: &[(u32, Trigger)]) -> Vec<u32> {
+    fn scheduled_runs(minutes: impl IntoIterator<Item = u32>) -> Vec<u32> {
         let mut key = TestKey::default();
         let mut runs = Vec::new();
-        for (minute, trigger) in starts {
-            let mut start = interval(*minute);
-            start.trigger = *trigger;
-            if key.arrive(&start).skip_reason.is_none() {
-                key.run(&start, 0);
-                runs.push(*minute);
+        for minute in minutes {
+            if key.arrive(&interval(minute)).skip_reason.is_none() {
+                key.run(&interval(minute), 0);
+                runs.push(minute);
             }
         }
         runs
     }
 
-    fn scheduled_runs(minutes: impl IntoIterator<Item = u32>) -> Vec<u32> {
-        let starts = minutes.into_iter().map(|at| (at, Trigger::Scheduler));
-        runs(&starts.collect::<Vec<_>>())
-    }
-
     #[test]
-    fn the_pause_is_the_interval_less_the_grace_but_from_half_to_55_percent_of_it() {
+    fn the_pause_is_the_interval_less_the_grace_but_from_half_to_three_quarters_of_it() {
         for (grace, end) in [
-            (None, 633),
-            (Some(5), 633),
+            (None, 645),
+            (Some(5), 645),
             (Some(28), 632),
             (Some(90), 630),
         ] {
@@ -194,10 +173,38 @@ mod tests {
     }
 
     #[test]
-    fn a_late_success_does_not_cost_the_next_run() {
+    fn a_catch_up_does_not_cost_the_next_run() {
         assert_eq!(scheduled_runs([0, 85, 120, 180]), [0, 85, 120, 180]);
+        assert_eq!(scheduled_runs([0, 205, 240]), [0, 205, 240]);
         // Other hosts start the job a little later each time.
-        assert_eq!(scheduled_runs([85, 90, 100, 120]), [85, 120]);
+        assert_eq!(scheduled_runs([0, 85, 90, 100, 120]), [0, 85, 120]);
+    }
+
+    #[test]
+    fn a_catch_up_begins_15_to_75_percent_of_an_interval_after_a_due_time() {
+        for (minute, is_catch_up) in [
+            (50, false),
+            (68, false),
+            (69, true),
+            (104, true),
+            (105, false),
+            (120, false),
+            (150, true),
+        ] {
+            let runs = scheduled_runs([0, minute, minute + 32, minute + 33]);
+            assert_eq!(runs.len() == 3, is_catch_up, "{minute}");
+            assert!(!runs.contains(&(minute + 32)), "{minute}");
+        }
+    }
+
+    #[test]
+    fn a_catch_up_shortens_only_its_own_pause() {
+        assert_eq!(scheduled_runs([0, 85, 120, 160, 180]), [0, 85, 120, 180]);
+    }
+
+    #[test]
+    fn a_missed_start_that_would_have_been_skipped_changes_nothing() {
+        assert_eq!(scheduled_runs([0, 40, 60, 100, 120]), [0, 60, 120]);
     }
 
     #[test]
@@ -209,35 +216,9 @@ mod tests {
     }
 
     #[test]
-    fn a_skip_lengthens_only_its_own_pause() {
-        assert_eq!(scheduled_runs([0, 20, 40, 60, 100]), [0, 60, 100]);
-    }
-
-    #[test]
-    fn a_person_or_a_reboot_does_not_lengthen_the_pause() {
-        for trigger in [Trigger::Terminal, Trigger::Forced, Trigger::Reboot] {
-            let cron = Trigger::Scheduler;
-            assert_eq!(runs(&[(0, cron), (20, trigger), (40, cron)]), [0, 40]);
-        }
-    }
-
-    #[test]
-    fn a_start_during_a_long_run_lengthens_the_pause() {
-        let mut key = TestKey::default();
-        let long = key.arrive(&interval(0)).start;
-        key.check_in(&long, Stage::Granted(Token(1)), 0);
-        let mut job = key.state(20).job;
-        job.note_skip_in_pause(&interval(20), &[lease(1, 20)], Duration::ZERO);
-        job.records
-            .write_changes(&job.records, &mut key.rows, now(20));
-
-        key.check_out(&lease(1, 38), 0, &long, 38);
-        assert!(key.arrive(&interval(40)).skip_reason.is_some());
-    }
-
-    #[test]
     fn a_run_that_was_held_up_does_not_cost_the_next_one() {
-        let start = interval(600);
+        let mut start = interval(600);
+        start.policy.grace = Some(30 * MINUTE);
         assert_eq!(end_of_pause(&start, 10, &start), Some(640));
         assert_eq!(end_of_pause(&start, 29, &start), Some(645));
     }
@@ -259,7 +240,7 @@ mod tests {
     #[test]
     fn a_wrong_clock_does_not_change_the_pause() {
         for clock in [500, 700] {
-            assert_eq!(end_of_pause(&interval(clock), 0, &interval(600)), Some(633));
+            assert_eq!(end_of_pause(&interval(clock), 0, &interval(600)), Some(645));
         }
     }
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::calendar::Calendar;
 use super::due::{Every, ScheduledStart};
-use super::preference::is_name_of;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::{JobRecords, Moves, ScheduleRow};
@@ -91,16 +90,6 @@ impl ScheduledJob {
     /// Returns the end of the last run, if it failed.
     pub(crate) fn failed_at(&self) -> Option<StoreTime> {
         self.records.last_failure().map(|failure| failure.at)
-    }
-
-    /// Returns the host of the job's last failure, if that host is first in `--prefer`.
-    pub(crate) fn preferred_host_that_failed(&self) -> Option<&str> {
-        let host = self.records.last_failure()?.host?;
-        let is_preferred = is_name_of(self.records.preferred_host()?, host);
-        if !is_preferred || self.has_recorded_interruption() {
-            return None;
-        }
-        Some(host)
     }
 
     /// Returns the latest due time that had a success, among those before the due time of `start`.

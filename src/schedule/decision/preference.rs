@@ -1,5 +1,4 @@
-//! `--prefer`: a host lets those that are preferred to it ask for the lock first. Without the option,
-//! `hosts/order.rs` derives the preference from the hosts' names.
+//! A host lets those that come before it ask for the lock first. `hosts/order.rs` finds its place.
 //!
 //! The preference is only a delay, which a host skips if the job is done. So hosts need not agree on the
 //! list, and a dead preferred host only makes the job late.
@@ -12,7 +11,43 @@ const HEAD_START: Duration = Duration::from_secs(10);
 /// No host waits for more head starts than this.
 const STEPS_MAX: usize = 3;
 
-/// What the list of preferred hosts means to a host that is not the first in it.
+/// What the user has said about the order of a job's hosts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum HostOrder {
+    /// The list is empty, so any host may get the job.
+    #[default]
+    None,
+    /// These hosts go first, and the others follow by name. Without a list, all go by name.
+    After(Vec<String>),
+}
+
+impl HostOrder {
+    /// Never rejects a `list` as malformed, because `DBLOCK_PREFER` may have any value.
+    pub(crate) fn from_list(list: Option<&str>) -> Self {
+        let names: Vec<_> = Preference::names(list.unwrap_or_default())
+            .map(str::to_owned)
+            .collect();
+        if list.is_some() && names.is_empty() {
+            Self::None
+        } else {
+            Self::After(names)
+        }
+    }
+
+    /// Returns the hosts that the user has named, or `None` if there is no order.
+    pub(in crate::schedule) fn names(&self) -> Option<&[String]> {
+        match self {
+            Self::None => None,
+            Self::After(names) => Some(names),
+        }
+    }
+
+    pub(in crate::schedule) fn preferred_host(&self) -> Option<&str> {
+        self.names()?.first().map(String::as_str)
+    }
+}
+
+/// The place of a host that is not the first in the order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Preference {
     /// How many head starts this host waits for, and how many the last one does.
@@ -21,17 +56,6 @@ pub(crate) struct Preference {
 }
 
 impl Preference {
-    /// Returns `None` if no host is preferred to this one. Never rejects `list` as malformed,
-    /// because earlier versions accept any value of `DBLOCK_PREFER`.
-    pub(crate) fn for_host(list: &str, host: &str) -> Option<Self> {
-        let names: Vec<_> = Self::names(list).collect();
-        let hosts_ahead = names
-            .iter()
-            .position(|name| is_name_of(name, host))
-            .unwrap_or(names.len());
-        Self::behind(hosts_ahead, names.len())
-    }
-
     /// `most_hosts_ahead` is how many hosts the last one waits for.
     pub(in crate::schedule) fn behind(hosts_ahead: usize, most_hosts_ahead: usize) -> Option<Self> {
         if hosts_ahead == 0 {
@@ -75,11 +99,20 @@ fn is_short_for(short: &str, full: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::decision::due::MINUTE;
     use crate::schedule::fixtures::{TestKey, hourly, start_of_line};
-    use crate::schedule::{ScheduledStart, Trigger};
+    use crate::schedule::{ScheduledStart, Stage, Trigger};
+
+    /// Returns a host's place for a new job.
+    fn place(list: &str, host: &str) -> Option<Preference> {
+        let mut start = hourly(60);
+        start.identity.host = host.into();
+        start.policy.host_order = HostOrder::from_list(Some(list));
+        TestKey::default().arrive(&start).start.policy.preference
+    }
 
     fn seconds(mut start: ScheduledStart, list: &str, host: &str) -> f64 {
-        start.policy.preference = Preference::for_host(list, host);
+        start.policy.preference = place(list, host);
         start.delay_for_preferred_hosts().as_secs_f64()
     }
 
@@ -128,17 +161,17 @@ mod tests {
             ("web-1.example.", "Web-1"),
             ("a.b", "A.B"),
         ] {
-            assert_eq!(Preference::for_host(name, host), None, "{name}");
+            assert_eq!(place(name, host), None, "{name}");
         }
         for (name, host) in [("web-1", "web-10"), ("web-1.staging", "web-1.example")] {
-            assert!(Preference::for_host(name, host).is_some(), "{name}");
+            assert!(place(name, host).is_some(), "{name}");
         }
     }
 
     #[test]
     fn the_steps_of_a_script_together_wait_for_at_most_half_of_a_short_grace() {
         let mut step = start_of_line("x", "*/2 * * * *", 60);
-        step.policy.preference = Preference::for_host("a,b,c", "d");
+        step.policy.preference = place("a,b,c", "d");
         for _ in 0..20 {
             step = step.rescheduled(
                 step.every.clone(),
@@ -153,8 +186,24 @@ mod tests {
     #[test]
     fn a_host_that_lets_others_go_first_takes_no_place_in_the_queue() {
         let (mut key, mut other) = (TestKey::default(), hourly(60));
-        other.policy.preference = Preference::for_host("a", "b");
-        assert!((0..9).all(|_| key.arrive(&other).polls));
+        other.policy.host_order = HostOrder::from_list(Some("a"));
+        // The store may have been down for minutes.
+        for minutes in [0, 0, 0, 0, 5, 5, 5, 5] {
+            let answer = key.check_in_after_wait(&other, Stage::Arriving, minutes * MINUTE);
+            assert!(answer.lets_others_go_first);
+        }
         assert!(!key.arrive(&hourly(60)).polls);
+    }
+
+    #[test]
+    fn the_delay_counts_from_the_first_answer_but_ends_ten_seconds_before_the_wait() {
+        let mut start = hourly(60);
+        start.policy.latest_start = Some(Duration::from_secs(100));
+        start.policy.preference = place("a,b", "c");
+        let delay = |waited| start.delay_after_first_answer(Duration::from_secs(waited));
+        assert_eq!(
+            [0, 60, 75, 90, 99].map(|waited| delay(waited).as_secs()),
+            [20, 20, 15, 0, 0]
+        );
     }
 }

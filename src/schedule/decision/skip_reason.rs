@@ -293,8 +293,8 @@ mod tests {
     fn a_start_that_outlasts_the_done_row_is_judged_by_when_it_arrived() {
         for (trigger, started_at, is_covered) in [
             (Trigger::Scheduler, 20, true),
-            (Trigger::Scheduler, 32, true),
-            (Trigger::Scheduler, 33, false),
+            (Trigger::Scheduler, 44, true),
+            (Trigger::Scheduler, 45, false),
             (Trigger::Terminal, 4, true),
             (Trigger::Terminal, 20, false),
         ] {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::preference::Preference;
+use super::preference::{HostOrder, Preference};
 use crate::records::{JobIdentity, Origin};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -42,12 +42,9 @@ pub(crate) struct RunPolicy {
     pub latest_start: Option<Duration>,
     /// The value of `--grace`.
     pub grace: Option<Duration>,
-    /// Whether the user has given no preference, not even an empty one. The first check-in then sets `preference`.
-    pub orders_hosts_by_name: bool,
-    /// `None` unless another host goes before this one.
+    pub host_order: HostOrder,
+    /// `None` unless another host goes before this one. The first check-in sets it.
     pub preference: Option<Preference>,
-    /// The first name in `--prefer`.
-    pub preferred_host: Option<String>,
 }
 
 impl RunPolicy {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `sighting.rs` | what a start writes into the roster, and whose place it may take |
 //! | `presence.rs` | whether a host or one of its schedules is still in use |
-//! | `order.rs` | which hosts go first, if the user has no preference |
+//! | `order.rs` | which hosts go first |
 //! | `findings.rs` | a stale crontab, two users, and a job that has lost its standbys |
 
 mod findings;
@@ -15,4 +15,5 @@ mod sighting;
 mod tests;
 
 pub(crate) use findings::{HostFinding, HostTrouble};
+pub(crate) use order::FirstHost;
 pub(crate) use sighting::{Sighting, forget_host, mark_notice_sent};

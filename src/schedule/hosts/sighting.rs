@@ -101,10 +101,14 @@ impl ScheduleState {
             return None;
         }
 
+        // A weekly or monthly job stops showing a missing host before it stops waiting for it.
+        let is_needed = |entry: &RosterEntry| {
+            !self.is_forgotten(entry) || self.is_waited_for(entry, self.job.now)
+        };
         let mut roster = self.roster.clone();
         roster
             .entries
-            .retain(|entry| !is_own(entry) && !self.is_forgotten(entry));
+            .retain(|entry| !is_own(entry) && is_needed(entry));
 
         let Some(known) = known else {
             roster.entries.push(seen.clone());
@@ -166,10 +170,8 @@ impl ScheduleState {
     }
 
     fn has_lost_its_place(&self, entry: &RosterEntry) -> bool {
-        // A Pod gets a new name for each run.
-        let was_seen_once = entry.first_seen == entry.last_seen();
         let is_long_gone = self.job.now.since(entry.last_seen()) > PLACE_KEPT_FOR;
-        (was_seen_once || is_long_gone) && self.is_absent(entry)
+        (!entry.was_seen_twice() || is_long_gone) && self.is_absent(entry)
     }
 }
 

@@ -6,7 +6,7 @@ use super::{HostTrouble, Sighting, forget_host};
 use crate::lock::{JOURNAL_SLOT, ROSTER_SLOT, Token, retired_slots};
 use crate::records::roster::ROSTER_MAX;
 use crate::schedule::fixtures::{TestKey, key_name, lease, now, start_of_line};
-use crate::schedule::{ScheduledStart, Stage, Trigger};
+use crate::schedule::{HostOrder, ScheduledStart, Stage, Trigger};
 
 const HOUR: u32 = 60;
 const DAY: u32 = 24 * HOUR;
@@ -367,10 +367,20 @@ fn a_roster_that_the_last_release_has_left_behind_is_discarded() {
 impl Fleet {
     /// Returns how many seconds each host would wait for the others at 02:00 on that day.
     fn delays<const N: usize>(&mut self, day: u32, hosts: [&str; N]) -> [u64; N] {
+        self.delays_with("0 2 * * *", None, day, hosts)
+    }
+
+    fn delays_with<const N: usize>(
+        &mut self,
+        fields: &str,
+        list: Option<&str>,
+        day: u32,
+        hosts: [&str; N],
+    ) -> [u64; N] {
         hosts.map(|host| {
-            let mut start = start_of_line(host, "0 2 * * *", day * DAY + 2 * HOUR);
+            let mut start = start_of_line(host, fields, day * DAY + 2 * HOUR);
             start.identity.host = host.into();
-            start.policy.orders_hosts_by_name = true;
+            start.policy.host_order = HostOrder::from_list(list);
             let start = self.key.arrive(&start).start;
             start.delay_for_preferred_hosts().as_secs()
         })
@@ -391,12 +401,62 @@ fn a_new_host_takes_its_place_among_those_that_have_come_back() {
 }
 
 #[test]
-fn nobody_waits_for_a_missing_host() {
+fn a_missing_host_is_waited_for_until_it_has_missed_eight_due_times() {
     let mut fleet = Fleet::after_nights(2, &THREE);
-    for (day, delays) in [(3, [10, 20]), (4, [10, 20]), (5, [0, 10])] {
+    for day in 3..=11 {
+        let delays = if day < 11 { [10, 20] } else { [0, 10] };
         assert_eq!(fleet.delays(day, ["web-2", "web-3"]), delays, "{day}");
         fleet.night(day, 2, &["web-2", "web-3"]);
     }
+}
+
+#[test]
+fn a_weekly_job_waits_for_a_missing_host_longer_than_it_lists_it() {
+    let (mut fleet, weekly) = (Fleet::default(), "0 2 * * THU");
+    for week in 1..=11 {
+        let delay = if (2..11).contains(&week) { 10 } else { 0 };
+        assert_eq!(
+            fleet.delays_with(weekly, None, 7 * week, ["web-2"]),
+            [delay],
+            "{week}"
+        );
+
+        let hosts = if week <= 2 { &THREE[..2] } else { &THREE[1..2] };
+        fleet.start(weekly, 7 * week * DAY + 2 * HOUR, hosts);
+        assert_eq!(fleet.hosts().contains("web-1"), week < 7, "{week}");
+    }
+}
+
+#[test]
+fn missing_hosts_count_as_one_and_not_at_all_if_they_were_seen_only_once() {
+    let new = ["web-4", "web-5", "web-6"];
+    for (nights, delays) in [(2, [10, 20, 30]), (1, [0, 10, 20])] {
+        let mut fleet = Fleet::after_nights(nights, &THREE);
+        fleet.night(3, 2, &new);
+        assert_eq!(fleet.delays(4, new), delays, "{nights}");
+    }
+}
+
+#[test]
+fn hosts_that_a_list_does_not_name_follow_it_by_name() {
+    let hosts = ["web-1", "web-2", "web-3", "web-4", "web-5"];
+    let mut fleet = Fleet::after_nights(2, &hosts);
+    let mut delays = |list| fleet.delays_with("0 2 * * *", Some(list), 3, hosts);
+    assert_eq!(delays("web-1"), [0, 10, 20, 30, 30]);
+    assert_eq!(delays("web-3"), [10, 20, 0, 30, 30]);
+    assert_eq!(delays("web-9"), [10, 20, 30, 30, 30]);
+    assert_eq!(delays(""), [0; 5]);
+}
+
+#[test]
+fn under_a_short_grace_the_listed_hosts_and_the_others_take_equal_steps() {
+    let hosts = ["web-1", "web-2", "web-3", "web-4"];
+    let mut fleet = Fleet::default();
+    for day in [1, 2] {
+        fleet.start("* * * * *", day * DAY + 2 * HOUR - 1, &hosts);
+    }
+    let delays = fleet.delays_with("* * * * *", Some("web-1,web-2"), 2, hosts);
+    assert_eq!(delays, [0, 5, 10, 15]);
 }
 
 #[test]

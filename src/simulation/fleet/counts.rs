@@ -1,4 +1,4 @@
-//! How many messages a week costs. The six rules allow any number of true ones, but a person does not.
+//! How many messages a week costs. The rules allow any number of true ones, but a person does not.
 
 use super::log::Notification;
 use super::scenario::{AlertLine, Event, Hosts, Job, PowerOff, Scenario};
@@ -6,10 +6,10 @@ use super::scheduler::{DAY, HOUR, MINUTE, SECOND};
 use super::{oracle, player};
 
 /// 4 January 2027, UTC.
-const MONDAY: i64 = 1_799_020_800 * SECOND;
+pub(super) const MONDAY: i64 = 1_799_020_800 * SECOND;
 const WEEK: i64 = 7 * DAY;
 
-fn job(fields: &str, period: i64) -> Job {
+pub(super) fn job(fields: &str, period: i64) -> Job {
     Job {
         key: "report".to_owned(),
         fields: fields.to_owned(),
@@ -20,7 +20,7 @@ fn job(fields: &str, period: i64) -> Job {
 }
 
 /// Returns the week from [`MONDAY`] and a quiet day, on one host.
-fn week(job: Job, events: Vec<(i64, Event)>) -> Scenario {
+pub(super) fn week(job: Job, events: Vec<(i64, Event)>) -> Scenario {
     Scenario {
         seed: 0,
         begin: MONDAY - job.period * 5 / 2,

@@ -1,5 +1,5 @@
 //! Days of a fleet in which features meet. dblock's own commands run on simulated hosts, and are judged
-//! by what really happened. docs/development/testing.md#the-fleet has the six rules.
+//! by what really happened. docs/development/testing.md#the-fleet has the seven rules.
 //!
 //! | file | contents |
 //! |---|---|
@@ -9,8 +9,9 @@
 //! | `scheduler.rs`, `cron.rs` | the due times and the starts; they do not use dblock's calendar |
 //! | `player/` | plays either in virtual time |
 //! | `log.rs` | what happened, and what dblock said |
-//! | `oracle/` | the six rules |
+//! | `oracle/` | the seven rules |
 //! | `counts.rs` | fixed weeks, and the number of their messages |
+//! | `together.rs` | fixed nights, and the hosts that run the job |
 //! | `shrink.rs`, `timeline.rs`, `tally.rs` | what is printed about failures |
 //! | `script.rs`, `export.rs` | what real hosts replay, to show that the model is true |
 //!
@@ -31,6 +32,7 @@ mod shrink;
 mod swarm;
 mod tally;
 mod timeline;
+mod together;
 
 use self::crontabs::mistake::MISTAKES;
 use self::crontabs::story::Story;
@@ -46,13 +48,13 @@ const SEEDS_PER_STORY: u64 = 8;
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
-fn fleets_keep_the_six_rules() {
+fn fleets_keep_the_rules() {
     check_fleets(swarm::draw, setting("FLEETS", SAMPLE));
 }
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
-fn fleets_with_a_stale_or_lost_host_keep_the_six_rules() {
+fn fleets_with_a_stale_or_lost_host_keep_the_rules() {
     let count = setting("FLEETS", SAMPLE).div_ceil(SEEDS_PER_STORY);
     check_fleets(swarm::draw_with_odd_host, count);
 }
@@ -78,7 +80,7 @@ fn check_fleets(draw: fn(u64) -> Scenario, count: u64) {
 /// These are too rare for the sample. They mean other fleets once `swarm.rs` draws differently.
 #[test]
 #[ignore = "not quick: see tests/levels"]
-fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
+fn fleets_that_have_shown_a_fault_keep_the_rules() {
     for seed in [
         459,
         1239,
@@ -129,7 +131,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
-fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
+fn crontabs_with_quirks_and_mistakes_keep_the_rules() {
     let (first, count) = (
         setting("SEED", 0),
         setting("FLEETS", SAMPLE).div_ceil(SEEDS_PER_STORY),
@@ -155,7 +157,7 @@ fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
 
 #[test]
 #[ignore = "not quick: see tests/levels"]
-fn stories_that_have_shown_a_fault_keep_the_six_rules() {
+fn stories_that_have_shown_a_fault_keep_the_rules() {
     for story in [
         40_000_069,
         92_000_529,

@@ -54,7 +54,8 @@ pub(super) struct Job {
     pub grace: Option<i64>,
     pub timeout: Option<i64>,
     pub ttl: Option<i64>,
-    pub prefers_first_hosts: bool,
+    /// How many of the first hosts its `--prefer` names. With 0, it lacks the option.
+    pub preferred_hosts: usize,
     pub length: i64,
     /// Whether two runs in three find nothing to do, and take a second.
     pub is_mostly_idle: bool,
@@ -294,6 +295,7 @@ impl Job {
             self.fields.clone()
         };
         let mut words = words(&format!("dblock run --key {} --every '{every}'", self.key));
+        let preferred = Vec::from_iter((0..self.preferred_hosts).map(host_name));
         let options = [
             ("--tries", self.tries.map(|tries| tries.to_string())),
             ("--wait", self.wait.map(length_word)),
@@ -302,7 +304,7 @@ impl Job {
             ("--ttl", self.ttl.map(length_word)),
             (
                 "--prefer",
-                self.prefers_first_hosts.then(|| "web-1,web-2".to_owned()),
+                (!preferred.is_empty()).then(|| preferred.join(",")),
             ),
         ];
         for (option, value) in options {

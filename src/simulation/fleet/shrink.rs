@@ -30,7 +30,7 @@ const OF_JOBS: &[fn(&mut Job)] = &[
     |it| it.delay = 0,
     |it| it.grace = it.grace.filter(|_| it.delay > 0),
     |it| it.timeout = None,
-    |it| it.prefers_first_hosts = false,
+    |it| it.preferred_hosts = 0,
     |it| it.is_mostly_idle = false,
     |it| it.length = it.length.min(5 * SECOND),
 ];

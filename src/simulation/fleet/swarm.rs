@@ -25,7 +25,7 @@ const TRAITS: &[(u32, Feature)] = &[
     (25, |it| it.job().wait = Some(it.part_of_period(&[24, 12, 6]))),
     (12, |it| it.job().grace = Some(it.period() * it.pick(&[1, 2, 8]) / 4)),
     (8, |it| it.job().timeout = Some(it.job().length * 2 + it.part_of_period(&[12, 4]))),
-    (15, |it| it.job().prefers_first_hosts = true),
+    (15, |it| it.job().preferred_hosts = 2),
     (12, |it| it.job().is_mostly_idle = true),
     (12, Draft::start_late),
     (6, Draft::add_job),
@@ -206,6 +206,10 @@ impl Draft {
         let mut scenario = self.scenario;
         for job in &mut scenario.jobs {
             job.at_most_once &= !job.is_interval;
+            // While the first host is down, the two others then have only their names to go by.
+            if scenario.hosts == 3 {
+                job.preferred_hosts = job.preferred_hosts.min(1);
+            }
             job.tries = job.tries.filter(|_| !job.at_most_once);
         }
         if scenario.is_script {
@@ -321,7 +325,7 @@ impl Draft {
         self.job().fields = "*/5 * * * *".to_owned();
         self.job().period = 5 * MINUTE;
         self.job().length = 2 * SECOND;
-        self.job().prefers_first_hosts = self.pick(&[false, true]);
+        self.job().preferred_hosts = self.pick(&[0, 2]);
     }
 
     /// As in cron.daily: the scheduler is always late, and `--grace` says so.

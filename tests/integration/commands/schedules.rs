@@ -338,7 +338,7 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
     assert!(fleet.at("01-12 02:00").runs("--every 1d"));
     let printed = fleet.at("01-12 09:00").typed("--every 1d");
     assert!(
-        printed.contains("again at Wed 02:00 CET (but will run if started after 15:12 CET)"),
+        printed.contains("again at Wed 02:00 CET (but will run if started after 20:00 CET)"),
         "{printed}"
     );
 

@@ -104,6 +104,38 @@ fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
 }
 
 #[test]
+fn a_failure_on_the_first_host_by_name_says_that_it_gets_the_next_run_too() {
+    if !may_name_hosts() {
+        return;
+    }
+
+    const HINT: &str = "is the first host by name, so it will get the next run too";
+    // The short grace shortens the second host's wait.
+    for (hosts, options, has_hint) in [
+        (["web-1", "web-2"], "--grace 2s", true),
+        (["web-2", "web-1"], "--grace 2s", false),
+        (["web-1", "web-2"], "--prefer ''", false),
+        (["web-1", "web-1"], "--grace 2s", false),
+    ] {
+        let fleet = Fleet::embedded();
+        let rest = format!("{options} -- sh -c 'exit $STATUS'");
+        for (time, status) in [("01-04 01:00", "0"), ("01-04 03:00", "1")] {
+            for host in hosts {
+                let call = fleet.at(time).shell_on(host, &format!("{ENTRY} {rest}"));
+                call.env("STATUS", status).run();
+            }
+        }
+
+        for command in ["status $K", "alert"] {
+            let output = fleet.at("01-04 03:05").dblock(command);
+            let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
+            assert!(text.contains("FAILING"), "{text}");
+            assert_eq!(text.contains(HINT), has_hint, "{hosts:?} {options}: {text}");
+        }
+    }
+}
+
+#[test]
 fn broken_settings_are_mailed_once_a_day_and_again_after_a_repair() {
     let fleet = Fleet::on_server();
     let (password, config) = (fleet.store.file("password"), fleet.store.file("config"));

@@ -1,4 +1,4 @@
-//! The six rules for a story about crontabs, which is judged by what its schedulers intended.
+//! The first six rules for a story about crontabs, which is judged by what its schedulers intended.
 
 use super::violations::{Kind, Violation};
 use crate::simulation::fleet::crontabs::mistake::{Mistake, TWO_JOBS};

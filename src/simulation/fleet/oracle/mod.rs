@@ -1,4 +1,4 @@
-//! Judges a log by the six rules of docs/development/testing.md#the-fleet. It uses nothing of dblock's own code.
+//! Judges a log by the seven rules of docs/development/testing.md#the-fleet. It uses nothing of dblock's own code.
 //!
 //! An exception for a documented limit points to the heading that states it, and gives the limit in its own
 //! words. tests/integration/manual.rs checks that the heading exists. If the manual does not state a limit,
@@ -13,14 +13,16 @@
 //! | `incidents.rs` | 4. An incident has one beginning and one true end. |
 //! | `statements.rs` | 5. What dblock states, predicts or advises is true. |
 //! | `quiet.rs` | 6. A healthy fleet is silent, and a lasting cause mails once a day. |
+//! | `order.rs` | 7. A job runs on the first host in the order. |
 //! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
 //! | `hosts.rs` | 1, 3, 5 and 6: a stale or lost host gets its notice, and no other does |
-//! | `crontabs.rs` | all of them, for crontabs with quirks and mistakes |
+//! | `crontabs.rs` | 1 to 6, for crontabs with quirks and mistakes |
 
 mod critical;
 mod crontabs;
 mod hosts;
 mod incidents;
+mod order;
 mod quiet;
 mod repeats;
 mod reported;
@@ -54,6 +56,7 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
         incidents::check(&truth, &mut violations);
         statements::check(&truth, &mut violations);
         quiet::check(&truth, &mut violations);
+        order::check(&truth, &mut violations);
     }
     required::check_outages(scenario, log, &mut violations);
     incidents::check_store(scenario, log, &mut violations);
