@@ -131,6 +131,39 @@ fn failure_runs_the_hook(store: &TestStore) {
     busy.says(&["busy\n"]);
 }
 
+#[test]
+fn a_revoked_lease_is_a_failure_only_for_a_job_that_runs_once_and_has_no_other_hook() {
+    let store = TestStore::embedded();
+    let cases = [
+        ("every", "--every 1d", "failure revoked"),
+        ("once", "--once", "failure revoked"),
+        ("once-per", "--once-per 1d", "failure revoked"),
+        ("both", "--every 1d --on-lost 'echo hook: lost'", "lost"),
+        ("plain", "", ""),
+        ("ordered", "--order 1", ""),
+    ];
+    let runs = cases.map(|(key, options, hook)| {
+        let line = format!(
+            "exec dblock run --key {key} --ttl 3s {options} \
+             --on-failure 'echo hook: failure $DBLOCK_OUTCOME' -- sh -c 'echo $$; exec sleep 60'"
+        );
+        let mut run = store.shell(&line).start();
+        run.job();
+        let force = ["force-release", key, "--yes"];
+        (run, store.dblock().args(force).start(), hook)
+    });
+
+    for (run, force, hook) in runs {
+        force.wait().code(0);
+        let output = run.wait().code(76);
+        let lines = output.stderr_text().lines();
+        let hooks: String = lines
+            .filter_map(|line| line.strip_prefix("hook: "))
+            .collect();
+        assert_eq!(hooks, hook, "{output:?}");
+    }
+}
+
 fn success_runs_the_hook(store: &TestStore) {
     let hook = "echo \"$DBLOCK_OUTCOME: $DBLOCK_REASON\"; dblock status \"$DBLOCK_KEY\"; exit 9";
     let run = store.run("k").args(["--on-success", hook]);

@@ -77,7 +77,7 @@ impl Runner<'_> {
 
         finished.write_report(&result);
         if !result.succeeded {
-            finished.run_failure_hook(&outcome, &result, events);
+            finished.run_failure_hook(&outcome, &result, self.spec.plan.runs_once, events);
         }
 
         // If the job was stopped, dblock exits at once and the capture process delivers the output.
@@ -138,10 +138,19 @@ impl FinishedRun<'_> {
     }
 
     /// Runs `--on-lost` or `--on-failure`, unless a signal ended the run before its job began.
-    fn run_failure_hook(&self, outcome: &Outcome, result: &RunResult, events: &mut Events) {
+    ///
+    /// Without `--on-lost`, a lost lease triggers `--on-failure` only for a job that `runs_once`. The
+    /// hook of any other run may be a rollback, and a host that was frozen would undo the next deployment.
+    fn run_failure_hook(
+        &self,
+        outcome: &Outcome,
+        result: &RunResult,
+        runs_once: bool,
+        events: &mut Events,
+    ) {
         let hook = match outcome {
             Outcome::Interrupted(_) => return,
-            Outcome::Lost(..) => Hook::Lost,
+            Outcome::Lost(..) if self.epilogue.on_lost.is_some() || !runs_once => Hook::Lost,
             _ => Hook::Failure,
         };
 
