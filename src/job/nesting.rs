@@ -72,6 +72,20 @@ fn decode_word(word: &str) -> Option<OuterLease> {
     Some(OuterLease { key, owner, place })
 }
 
+/// Returns whether the innermost run that encloses this process is known to have `--every`. A run
+/// that is over does not count, although a daemon that it has started still has its variables.
+#[must_use]
+pub(crate) fn is_directly_inside_scheduled_job(outers: &[OuterLease]) -> bool {
+    for outer in outers.iter().rev() {
+        match outer.place.map(|place| place.read(&outer.owner)) {
+            Some(LeaseReading::Held(facts, _)) => return facts.is_scheduled,
+            Some(LeaseReading::Not(_)) => {}
+            Some(LeaseReading::Unreadable(_)) | None => return false,
+        }
+    }
+    false
+}
+
 /// An outer lease of the requested key, which may still be held.
 #[derive(Debug)]
 pub(crate) struct Candidate {

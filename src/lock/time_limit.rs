@@ -18,6 +18,12 @@ pub(crate) struct TimeLimit {
 }
 
 impl TimeLimit {
+    /// The limit of a run that is never too long. It is stored as the highest value, about 96 years.
+    pub(crate) const UNLIMITED: Self = Self {
+        duration: Duration::MAX,
+        is_own: true,
+    };
+
     /// Returns the byte. It is neither 0 nor 0x80, which stand for no limit.
     pub(super) fn to_byte(self) -> u8 {
         let steps = (self.duration.as_secs_f64().max(1.0).log2() * STEPS_PER_DOUBLING).ceil();
@@ -60,6 +66,14 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn an_unlimited_run_is_stored_with_a_limit_of_decades() {
+        let owner = Owner::generate().with_time_limit(TimeLimit::UNLIMITED);
+        let read = owner.time_limit().expect("a limit");
+        assert!(read.is_own);
+        assert_eq!(read.duration.as_secs() / (365 * 86_400), 96);
     }
 
     #[test]

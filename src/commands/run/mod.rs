@@ -41,7 +41,9 @@ use crate::config;
 use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
+use crate::job::nesting::{self, OuterLease};
 use crate::job::outcome::Outcome;
+use crate::lock::TimeLimit;
 use crate::output::{self, Console};
 use crate::system::clock;
 use crate::system::signals::Inherited;
@@ -55,6 +57,9 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let mut spec = RunSpec::new(args, settings);
     if !args.pass_credentials {
         spec.epilogue.withheld_url = withheld_url;
+    }
+    if is_judged_by_enclosing_job(args, &outers) {
+        spec.claim.time_limit = Some(TimeLimit::UNLIMITED);
     }
     let claim = &spec.claim;
     let epilogue = &spec.epilogue;
@@ -148,6 +153,13 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             Ok(epilogue.finish_refused(refused, start, waited, console, Some(&mut setup.events)))
         }
     }
+}
+
+/// Returns whether the enclosing job is the one to report if this run takes too long. An inner lock
+/// may be shared by an import of seconds and a dump of hours, so it has no usual duration.
+fn is_judged_by_enclosing_job(args: &RunOptions, outers: &[OuterLease]) -> bool {
+    let has_own_timeout = args.timeout.is_some() && !args.has_default_timeout;
+    args.every.is_none() && !has_own_timeout && nesting::is_directly_inside_scheduled_job(outers)
 }
 
 /// Replaces this process with the command. The dblock that holds the lease supervises the command,

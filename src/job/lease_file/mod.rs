@@ -46,6 +46,8 @@ pub(crate) struct LeaseFacts {
     /// Number of equal slots under the key.
     pub slots: u16,
     pub ttl: Duration,
+    /// Whether the run has `--every`.
+    pub is_scheduled: bool,
     /// The statement that proves the lease in a transaction of the job's own, if
     /// there is one.
     pub fence: Option<String>,
@@ -75,6 +77,9 @@ impl LeaseFacts {
             to_millis(expires.since_boot()),
         );
 
+        if self.is_scheduled {
+            text += "scheduled yes\n";
+        }
         for (name, value) in [("table", &self.table), ("fence", &self.fence)] {
             if let Some(value) = value
                 && !value.contains(char::is_control)
@@ -99,6 +104,7 @@ impl LeaseFacts {
             },
             slots: field(text, "slots")?.parse().ok()?,
             ttl: duration_field(text, "ttl_ms")?,
+            is_scheduled: field(text, "scheduled") == Some("yes"),
             fence: field(text, "fence").map(str::to_owned),
             table: field(text, "table").map(str::to_owned),
         };
@@ -334,6 +340,7 @@ mod tests {
             },
             slots: 3,
             ttl: Duration::from_secs(30),
+            is_scheduled: true,
             fence: Some("SELECT 1 FROM `a b`.dblock_lock".to_owned()),
             table: Some("`a b`.dblock_lock".to_owned()),
         }

@@ -446,6 +446,54 @@ fn a_slow_run_is_judged_by_its_timeout_and_its_grace() {
 }
 
 #[test]
+fn only_a_lock_directly_inside_a_scheduled_job_is_excused_from_being_stuck() {
+    let (clock, server) = server_with_a_false_clock();
+    let fleet = Fleet::under(clock, TestStore::on(&server));
+    // The long leases let the clock jump.
+    let run = "dblock run --ttl 30d --pass-credentials --key";
+    let scheduled = format!("{NIGHTLY} {run}");
+    let cases = [
+        ("excused", format!("{scheduled} excused"), false),
+        ("timed", format!("{scheduled} timed --timeout 20m"), true),
+        (
+            "scheduled",
+            format!("{scheduled} scheduled {NIGHTLY}"),
+            true,
+        ),
+        ("deeper", format!("{scheduled} between {run} deeper"), true),
+        ("unjudged", format!("{run} unjudged"), true),
+    ];
+
+    let start_all = |time, seconds| {
+        fleet.at(time);
+        cases.each_ref().map(|(key, options, _)| {
+            let job = "'unset LD_PRELOAD; echo $$; exec sleep $PAUSE'";
+            let line = format!("{run} around-{key} {options} -- sh -c {job}");
+            let mut started = fleet.shell(&line).env("PAUSE", seconds).start();
+            started.lines(1);
+            started
+        })
+    };
+    for time in ["01-02 02:00", "01-03 02:00", "01-04 02:00"] {
+        for started in start_all(time, "0") {
+            started.wait().code(0);
+        }
+    }
+    let runs = start_all("01-05 02:00", "600");
+
+    fleet.at("01-05 04:00");
+    for (key, _, is_stuck) in cases {
+        let card = fleet.dblock(&format!("status {key}"));
+        assert_eq!(card.text().contains("STUCK"), is_stuck, "{card:?}");
+    }
+    let enclosing = fleet.dblock("status around-excused");
+    assert!(enclosing.text().contains("STUCK"), "{enclosing:?}");
+    for run in runs {
+        stop(run, SIGTERM);
+    }
+}
+
+#[test]
 fn a_long_job_is_not_stuck_because_a_frequent_one_shares_its_lock() {
     let (clock, server) = server_with_a_false_clock();
     let fleet = Fleet::under(clock, TestStore::on(&server));

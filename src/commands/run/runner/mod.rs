@@ -108,6 +108,7 @@ impl<'a> Runner<'a> {
             record: LeaseFacts {
                 slots: spec.claim.terms.slots,
                 ttl: spec.claim.ttl.get(),
+                is_scheduled: spec.is_scheduled(),
                 fence: settings.endpoint.fence(&grant),
                 table: settings.endpoint.table(),
                 grant,
