@@ -39,13 +39,13 @@ pub(crate) struct StatusArgs {
     /// Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN
     #[arg(long, conflicts_with_all = ["json", "watch"])]
     pub check: bool,
-    /// CRITICAL unless a run of each KEY has succeeded in the last D
+    /// CRITICAL unless a run of each KEY has succeeded in the last D; ignores schedules and later failures
     #[arg(long, value_name = "D", value_parser = positive_duration, requires = "check", requires = "which")]
     pub max_age: Option<Duration>,
     /// WARNING if the last N attempts to acquire a KEY gave up because it was busy
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "check", requires = "which")]
     pub max_skips: Option<u64>,
-    /// WARNING if a lease has been held for longer than D
+    /// WARNING if a lease has been held for longer than D; STUCK alone then raises no alarm
     #[arg(long, value_name = "D", value_parser = positive_duration, requires = "check")]
     pub max_held: Option<Duration>,
     #[command(flatten)]

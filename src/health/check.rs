@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use super::facts::Facts;
-use super::kind::{DiagnosisKind, Gravity};
+use super::kind::{AlertSeverity, DiagnosisKind, Gravity};
 use super::maintenance;
 use super::overview::Overview;
 use super::service;
@@ -30,10 +30,18 @@ pub(crate) enum SuccessAge {
     Never,
 }
 
-/// The findings of one check, each with its level.
+#[derive(Debug)]
+struct Finding {
+    level: Level,
+    /// `None` if it is about the check itself.
+    key: Option<Key>,
+    text: String,
+}
+
+/// The findings of one check.
 #[derive(Debug, Default)]
 pub(crate) struct CheckResult {
-    findings: Vec<(Level, String)>,
+    findings: Vec<Finding>,
     /// The number of leases in force.
     pub held: u64,
     /// The number of leases that have expired.
@@ -46,11 +54,16 @@ impl CheckResult {
     /// Returns the result of a check that failed.
     pub(crate) fn unknown(why: String) -> Self {
         let mut result = Self::default();
-        result.add(Level::Unknown, why, None);
+        result.add_general(Level::Unknown, why);
         result
     }
 
-    fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
+    fn add_general(&mut self, level: Level, text: String) {
+        let key = None;
+        self.findings.push(Finding { level, key, text });
+    }
+
+    fn add(&mut self, level: Level, key: &Key, mut text: String, diagnosis: Option<&Diagnosis>) {
         if let Some(diagnosis) = diagnosis {
             text += &format!(": {}, {}", diagnosis.kind, diagnosis.headline);
 
@@ -65,7 +78,9 @@ impl CheckResult {
                 text += &format!(", do now: {advice}");
             }
         }
-        self.findings.push((level, text));
+
+        let key = Some(key.clone());
+        self.findings.push(Finding { level, key, text });
     }
 
     /// Warns of leases that have expired, or have been held for longer than `max_held`.
@@ -88,17 +103,17 @@ impl CheckResult {
                     "the lease on \"{key}\" held by {who} expired and was never \
                     released"
                 );
-                self.add(Level::Warning, text, overview.diagnoses.get(key));
+                self.add(Level::Warning, key, text, overview.diagnoses.get(key));
             } else if row.state.is_live() && is_held_too_long {
                 let held = format_duration(row.held);
                 let text = format!("\"{key}\" has been held by {who} for {held}");
-                self.add(Level::Warning, text, overview.diagnoses.get(key));
+                self.add(Level::Warning, key, text, overview.diagnoses.get(key));
             }
         }
 
         // The alarms do not need the history, but "no problems" would imply that it was checked too.
         if let Some(unread) = &overview.unread {
-            self.add(Level::Ok, format!("not checked: {unread}"), None);
+            self.add_general(Level::Ok, format!("not checked: {unread}"));
         }
     }
 
@@ -130,7 +145,7 @@ impl CheckResult {
             } else {
                 Level::Ok
             };
-            self.add(level, format!("\"{key}\""), Some(&planned));
+            self.add(level, key, format!("\"{key}\""), Some(&planned));
         } else if let Some(schedule) = overdue_schedule {
             let since = match schedule.job.last_success() {
                 Some((_host, at)) => at,
@@ -139,17 +154,42 @@ impl CheckResult {
             let ago = format_duration(schedule.job.now.since(since));
             let every = format_frequency(schedule);
             let text = format!("\"{key}\" is due {every}, but has not succeeded for {ago}");
-            self.add(Level::Critical, text, Some(diagnosis));
+            self.add(Level::Critical, key, text, Some(diagnosis));
         } else if service::diagnose(facts).is_some() {
-            self.add(Level::Critical, format!("\"{key}\""), Some(diagnosis));
+            self.add(Level::Critical, key, format!("\"{key}\""), Some(diagnosis));
         } else if facts.has_confirmed_mismatch() {
-            self.add(Level::Warning, format!("\"{key}\""), Some(diagnosis));
+            self.add(Level::Warning, key, format!("\"{key}\""), Some(diagnosis));
         } else {
             let text = match diagnosis.kind.policy().gravity {
                 Gravity::Fault | Gravity::Deliberate => format!("no alarm yet for \"{key}\""),
                 Gravity::Over => format!("\"{key}\""),
             };
-            self.add(Level::Ok, text, Some(diagnosis));
+            self.add(Level::Ok, key, text, Some(diagnosis));
+        }
+    }
+
+    /// Raises a key's level to the severity of its alert, if that is higher. Call this after the
+    /// other findings about the key's trouble, so that the line names the trouble only once.
+    pub(crate) fn raise_to_alert(
+        &mut self,
+        key: &Key,
+        diagnosis: &Diagnosis,
+        severity: AlertSeverity,
+    ) {
+        let level = match severity {
+            AlertSeverity::Info => return,
+            AlertSeverity::Warning => Level::Warning,
+            AlertSeverity::Critical => Level::Critical,
+        };
+
+        let alarm = self
+            .findings
+            .iter_mut()
+            .filter(|finding| finding.level > Level::Ok && finding.key.as_ref() == Some(key))
+            .max_by_key(|finding| finding.level);
+        match alarm {
+            Some(alarm) => alarm.level = alarm.level.max(level),
+            None => self.add(level, key, format!("\"{key}\""), Some(diagnosis)),
         }
     }
 
@@ -164,7 +204,7 @@ impl CheckResult {
         let mut text = match last {
             SuccessAge::Recent(at) => {
                 let text = format!("\"{key}\" last succeeded {}", format_full_time(at));
-                self.add(Level::Ok, text, diagnosis);
+                self.add(Level::Ok, key, text, diagnosis);
                 return;
             }
             SuccessAge::OlderThan(max_age, at) => {
@@ -180,14 +220,14 @@ impl CheckResult {
         {
             text += &format!(": {obstacle}");
         }
-        self.add(Level::Critical, text, diagnosis);
+        self.add(Level::Critical, key, text, diagnosis);
     }
 
     /// Warns if at least `limit` attempts in a row gave up on a key.
     pub(crate) fn add_skips(&mut self, key: &Key, in_a_row: u64, limit: u64) {
         if in_a_row >= limit {
             let text = format!("\"{key}\" was skipped {in_a_row} times in a row");
-            self.add(Level::Warning, text, None);
+            self.add(Level::Warning, key, text, None);
         }
     }
 
@@ -195,7 +235,7 @@ impl CheckResult {
     pub(crate) fn level(&self) -> Level {
         self.findings
             .iter()
-            .map(|(level, _)| *level)
+            .map(|finding| finding.level)
             .max()
             .unwrap_or(Level::Ok)
     }
@@ -205,8 +245,8 @@ impl CheckResult {
         let worst = self.level();
         self.findings
             .iter()
-            .filter(|(level, _)| *level == worst)
-            .map(|(_, text)| text.as_str())
+            .filter(|finding| finding.level == worst)
+            .map(|finding| finding.text.as_str())
             .collect()
     }
 }

@@ -43,7 +43,7 @@ impl RowFilter {
         let is_search =
             (!args.patterns.is_empty() || args.host.is_some()) && stdout_screen().is_some();
         let former_keys = if args.check || args.expired {
-            // History-only keys raise no alarm, and reading them all could make a monitoring check time out.
+            // Reading all history-only keys could make a monitoring check time out.
             FormerKeys::None
         } else if args.all || is_search {
             FormerKeys::All
@@ -131,7 +131,7 @@ impl RowFilter {
     }
 
     /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
-    pub(super) fn remove_hidden_rows(&self, overview: &mut Overview) {
+    pub(in crate::commands) fn remove_hidden_rows(&self, overview: &mut Overview) {
         overview.held_elsewhere = overview
             .rows
             .iter()
@@ -171,7 +171,7 @@ impl RowFilter {
     }
 
     /// Returns this filter without `--host` and `--expired`, so that it shows all rows of its keys.
-    pub(super) fn with_all_rows(&self) -> Self {
+    pub(in crate::commands) fn with_all_rows(&self) -> Self {
         Self {
             host: None,
             expired: false,
@@ -200,7 +200,7 @@ impl RowFilter {
     }
 
     /// Returns whether `--host` or `--expired` may hide some rows of a selected key.
-    pub(super) fn hides_rows(&self) -> bool {
+    pub(in crate::commands) fn hides_rows(&self) -> bool {
         self.host.is_some() || self.expired
     }
 }

@@ -1,15 +1,17 @@
 //! `dblock status --check`: a monitoring plug-in.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use anyhow::Error;
 
+use crate::alert::severity_of;
 use crate::cli::StatusArgs;
 use crate::commands::listing::{self, RowFilter};
 use crate::commands::session::Session;
 use crate::config;
 use crate::exit::Exit;
-use crate::health::{CheckResult, Level, Overview, SuccessAge};
+use crate::health::{AlertSeverity, CheckResult, DiagnosisKind, Level, Overview, SuccessAge};
 use crate::lock::{Ends, Key, Query, State, foremost};
 use crate::output::{self, sentences};
 use crate::views;
@@ -35,8 +37,14 @@ fn check_result(
     args: &StatusArgs,
     filter: &RowFilter,
 ) -> Result<CheckResult, Error> {
+    // A severity depends on all of a key's rows, also on those that `--host` hides.
+    let mut overview = listing::read_overview(&mut session, &filter.with_all_rows())?;
+    let severities = alert_severities(&overview, args.max_held);
+    if filter.hides_rows() {
+        filter.remove_hidden_rows(&mut overview);
+    }
+
     let mut result = CheckResult::default();
-    let overview = listing::read_overview(&mut session, filter)?;
     result.add_lease_warnings(&overview, args.max_held);
 
     if let Some(max_age) = args.max_age {
@@ -51,7 +59,15 @@ fn check_result(
             result.add_success(key, last, obstacle, overview.diagnoses.get(key));
         }
     } else {
-        result.add_troubles(&overview, enclosing_key_to_ignore(filter).as_ref());
+        let ignored = enclosing_key_to_ignore(filter);
+        result.add_troubles(&overview, ignored.as_ref());
+        for (key, diagnosis) in overview.troubles() {
+            if Some(key) != ignored.as_ref()
+                && let Some(severity) = severities.get(key)
+            {
+                result.raise_to_alert(key, diagnosis, *severity);
+            }
+        }
     }
 
     if let Some(limit) = args.max_skips {
@@ -60,6 +76,20 @@ fn check_result(
         }
     }
     Ok(result)
+}
+
+/// Returns the severity with which `dblock alert` would report each key. With `--max-held`, the user
+/// has said how long is too long, so STUCK is left out.
+fn alert_severities(
+    overview: &Overview,
+    max_held: Option<Duration>,
+) -> HashMap<Key, AlertSeverity> {
+    overview
+        .diagnoses
+        .iter()
+        .filter(|(_, diagnosis)| max_held.is_none() || diagnosis.kind != DiagnosisKind::Stuck)
+        .filter_map(|(key, _)| Some((key.clone(), severity_of(overview, key)?)))
+        .collect()
 }
 
 /// Returns the key that this check runs under, unless the user has named keys. That key is ignored:

@@ -44,7 +44,7 @@ fn a_failing_job_is_named_everywhere_and_its_step_cures_it(store: &TestStore) {
     for (words, status) in [
         ("status", 0),
         ("status k", 77),
-        ("status --check k", 0),
+        ("status --check k", 2),
         ("doctor", 0),
     ] {
         let text = shows(store, words, status, &step);
@@ -92,9 +92,11 @@ fn a_stuck_job_is_found_behind_many_rows(store: &TestStore) {
     shows(
         store,
         "status --check",
-        0,
+        2,
         "if it hangs: dblock force-release z (",
     );
+    shows(store, "status --check --max-held 3d", 0, "STUCK");
+    shows(store, "status --check --max-held 1d", 1, "STUCK");
 }
 
 fn a_scheduled_run_that_gives_up_says_what_to_do(store: &TestStore) {

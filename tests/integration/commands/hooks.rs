@@ -302,8 +302,9 @@ fn quiet_is_silent_even_about_a_stuck_holder() {
     let earlier = "granted_at = granted_at - 90000, acquired_at = acquired_at - 90000";
     store.query(&format!("UPDATE dblock_lock SET {earlier}"));
     skip().quiet();
-    let check = ["status", "--check", "--max-skips", "3", "k"];
-    store.dblock().args(check).run().code(1);
+    // Without `--max-held`, the stuck holder would make the check CRITICAL.
+    let check = "dblock status --check --max-held 1h --max-skips 3 k";
+    store.shell(check).run().code(1);
     gate.open();
     holder.wait().code(0);
 }

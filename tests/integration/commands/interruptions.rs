@@ -432,11 +432,16 @@ fn a_slow_run_is_judged_by_its_timeout_and_its_grace() {
         printed[0].starts_with("trouble warning RESTARTED"),
         "{printed:?}"
     );
-    for (time, words) in [
-        ("01-05 07:00", "trouble warning STUCK"),
-        ("01-05 08:05", "trouble critical STUCK"),
+    // At 08:05 the job is overdue, which `--max-held` does not excuse.
+    for (time, words, level, level_with_limit) in [
+        ("01-05 07:00", "trouble warning STUCK", 1, 0),
+        ("01-05 08:05", "trouble critical STUCK", 2, 2),
     ] {
-        let printed = fleet.at(time).alerts();
+        fleet.at(time).dblock("status --check $K").code(level);
+        fleet
+            .dblock("status --check --max-held 1d $K")
+            .code(level_with_limit);
+        let printed = fleet.alerts();
         assert!(
             matches!(&printed[..], [one] if one.starts_with(words)),
             "{printed:?}"

@@ -1,6 +1,8 @@
 //! `status --check` and `dblock metrics`.
 
 use super::*;
+use crate::support::fleet::{Fleet, NIGHTLY};
+use crate::support::host_names::{may_name_hosts, on_host};
 
 on_one_store!(
     status_check_names_the_problem,
@@ -35,11 +37,11 @@ fn status_check_names_the_problem(store: &TestStore) {
     assert!(output.text().starts_with(old), "{output:?}");
 
     crash(store, "crashed");
-    let output = check(&[]).code(1);
+    let output = check(&[]).code(2);
     assert!(
         output
             .text()
-            .starts_with("WARNING: the lease on \"crashed\" held by "),
+            .starts_with("CRITICAL: the lease on \"crashed\" held by "),
         "{output:?}"
     );
     assert_eq!(output.text().lines().count(), 1);
@@ -61,6 +63,53 @@ fn status_check_names_the_problem(store: &TestStore) {
             Err(text)
         }
     });
+}
+
+#[test]
+fn the_check_is_critical_as_soon_as_a_scheduled_job_has_failed() {
+    let fleet = Fleet::embedded();
+    fleet.at("01-04 02:00").exits_with(NIGHTLY, 0);
+    fleet.at("01-05 02:00").exits_with(NIGHTLY, 3);
+
+    let check = fleet.at("01-05 02:05").dblock("status --check").code(2);
+    assert_eq!(check.text().matches("FAILING").count(), 1, "{check:?}");
+    assert!(check.text().ends_with(" overdue=0\n"), "{check:?}");
+    let overdue = fleet.at("01-05 12:00").dblock("status --check").code(2);
+    assert_eq!(overdue.text().matches("FAILING").count(), 1, "{overdue:?}");
+
+    fleet.dblock("status --check --max-held 1h").code(2);
+    fleet.dblock("status --check --max-age 2d $K").code(0);
+}
+
+#[test]
+fn the_check_of_a_named_key_is_critical_after_its_second_failure() {
+    let fleet = Fleet::embedded();
+    for (status, level) in [(3, 0), (3, 2), (0, 0)] {
+        fleet.exits_with("", status);
+        fleet.dblock("status --check $K").code(level);
+    }
+}
+
+#[test]
+fn the_check_of_one_host_allows_for_a_long_grace_too() {
+    if !may_name_hosts() {
+        return;
+    }
+
+    let fleet = Fleet::embedded();
+    for (host, time, status) in [("web-1", "01-04 02:00", 0), ("web-2", "01-05 02:00", 3)] {
+        let run = format!(
+            "{} dblock run --key $K {NIGHTLY} --grace 3d --prefer '' -- sh -c 'exit $STATUS'",
+            on_host(host)
+        );
+        let run = fleet.at(time).shell(&run).env("STATUS", status.to_string());
+        run.run().code(status);
+    }
+
+    for filter in ["", "--host web-1", "--host web-2"] {
+        let check = fleet.dblock(&format!("status --check $K {filter}")).code(0);
+        assert!(check.text().contains("no alarm yet"), "{check:?}");
+    }
 }
 
 fn figures_are_printed_as_metrics(store: &TestStore) {
