@@ -6,6 +6,7 @@ use anyhow::Error;
 
 use super::local::destination::stdout_screen;
 use super::session::Session;
+use super::shared::settings_check::derived_ttl;
 use crate::cli::{ConfigArgs, ConfigCommand};
 use crate::config::{self, Settings};
 use crate::durations::{FOREVER, HistoryKeep};
@@ -29,7 +30,9 @@ pub(super) fn show_config(session: Session, args: &ConfigArgs) -> Result<Exit, E
         session.console.advise(&lint);
     }
 
-    let rows = config::effective_settings(file, settings.as_ref(), args.key.as_ref())?;
+    let key = args.key.as_ref();
+    let ttl = key.and_then(|key| derived_ttl(&session.sources, settings.as_ref(), key));
+    let rows = config::effective_settings(file, settings.as_ref(), key, ttl)?;
     let text = if args.json {
         output::pretty_json(&rows)?
     } else {

@@ -7,8 +7,8 @@ use super::environment::preferred_hosts;
 use super::file::ConfigFile;
 use super::{ConfigError, Settings};
 use crate::cli::values::takes_command;
-use crate::durations::FOREVER;
-use crate::lock::Key;
+use crate::durations::{FOREVER, HistoryKeep};
+use crate::lock::{Key, Ttl};
 use crate::masking::without_passwords;
 use crate::store::Field;
 
@@ -30,11 +30,13 @@ fn setting_row(name: &str, value: impl ToString, from: &str) -> EffectiveSetting
     }
 }
 
-/// Returns the settings of `dblock run`, including those for `key`.
+/// Returns the settings of `dblock run`, including those for `key`. `derived_ttl` is the default TTL,
+/// if it follows from those settings, such as `every`.
 pub(crate) fn effective_settings(
     file: &ConfigFile,
     settings: Option<&Settings>,
     key: Option<&Key>,
+    derived_ttl: Option<Ttl>,
 ) -> Result<Vec<EffectiveSetting>, ConfigError> {
     let mut rows = match settings {
         Some(settings) => store_rows(settings, file),
@@ -54,11 +56,41 @@ pub(crate) fn effective_settings(
                 default.entry.text.clone()
             };
             rows.push(setting_row(name, value, &default.entry.origin));
+        } else if name == "ttl" {
+            rows.push(default_ttl_row(derived_ttl));
         } else if let [value] = option.get_default_values() {
             rows.push(setting_row(name, value.display(), DEFAULT));
         }
     }
     Ok(rows)
+}
+
+/// The job's command line is unknown, and may have an option that gives it a longer default.
+fn default_ttl_row(derived: Option<Ttl>) -> EffectiveSetting {
+    if let Some(ttl) = derived {
+        return setting_row("ttl", format_in_days(ttl.get()), "default for this key");
+    }
+
+    let longest = format_in_days(Ttl::default_within([]).get());
+    let from = format!("{DEFAULT}; up to {longest} with --every, --once or nesting");
+    setting_row("ttl", format_in_days(Ttl::DEFAULT), &from)
+}
+
+fn history_keep_row(keep: &HistoryKeep, origin: &str) -> EffectiveSetting {
+    let for_gc = match keep.max_age_for_gc() {
+        FOREVER => "forever".to_owned(),
+        age => format_in_days(age),
+    };
+    if !matches!(keep, HistoryKeep::Unset) {
+        return setting_row("history-keep", for_gc, origin);
+    }
+
+    let from = format!("{origin}; 'dblock gc' keeps {for_gc}");
+    setting_row(
+        "history-keep",
+        format_in_days(keep.max_age_for_runs()),
+        &from,
+    )
 }
 
 fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {
@@ -89,12 +121,11 @@ fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {
         from,
     ));
 
-    let keep = match settings.history_keep.max_age_for_gc() {
-        FOREVER => "forever".to_owned(),
-        keep => format_in_days(keep),
-    };
     let origin = |name| file.get(name).map_or(DEFAULT, |entry| &entry.origin);
-    rows.push(setting_row("history-keep", keep, origin("history-keep")));
+    rows.push(history_keep_row(
+        &settings.history_keep,
+        origin("history-keep"),
+    ));
     rows.push(setting_row("history", settings.history, origin("history")));
     rows
 }

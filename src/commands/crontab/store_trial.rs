@@ -57,7 +57,7 @@ pub(super) fn examine_store(
 ) -> Result<Findings, Error> {
     check_dblock_found_by_cron(&launch.program)?;
     // This fails for a mistake in the defaults of `run`, as each run would.
-    config::effective_settings(session.sources.file()?, None, None)?;
+    config::effective_settings(session.sources.file()?, None, None, None)?;
     let mut needs_durable_record = launch.needs_durable_record;
     for key in keys {
         needs_durable_record |= config::turns_on(session.sources.file()?, key, "at-most-once")?;

@@ -10,6 +10,7 @@ use clap::builder::Resettable;
 use crate::cli::{self, Invocation};
 use crate::commands::start::parsing::{ParseError, Parsed, first_paragraph};
 use crate::config::{Settings, Sources};
+use crate::lock::{Key, Ttl};
 use crate::store::{self, Requirement};
 
 /// Returns why the configuration file makes `dblock run` with these options fail. It connects to nothing.
@@ -32,6 +33,25 @@ pub(in crate::commands) fn settings_errors_for_all_keys(sources: &Sources) -> BT
     }
     let lines = keys.iter().map(|key| vec![format!("--key={key}")]);
     settings_errors(sources, &definition, lines)
+}
+
+/// Returns the default TTL of a key's runs, if it follows from the key's settings, such as `every`.
+pub(in crate::commands) fn derived_ttl(
+    sources: &Sources,
+    settings: Option<&Settings>,
+    key: &Key,
+) -> Option<Ttl> {
+    let args = command_line(&[format!("--key={key}")]);
+    let typed = Parsed::as_typed(&args).ok()?;
+    let Invocation::Run(run) = typed.with_defaults(&args, sources).ok()?.invocation else {
+        return None;
+    };
+    if !run.has_derived_ttl {
+        return None;
+    }
+
+    let store_limit = settings.map_or(Ttl::MAX, |settings| settings.endpoint.offers().ttl[1]);
+    Some(run.ttl_within(store_limit))
 }
 
 fn settings_errors(

@@ -131,6 +131,33 @@ fn the_check_remarks_on_a_nightly_entry_only_if_nothing_prevents_a_second_run() 
 }
 
 #[test]
+fn config_show_has_the_defaults_that_a_run_gets() {
+    let store = TestStore::embedded();
+    let settings = store.file("config.toml");
+    let sections = "[[key]]\nmatch = 'nightly'\nevery = '0 2 * * *'\n\
+                    [[key]]\nmatch = 'frequent'\nevery = '10m'";
+    fs::write(&settings, sections).expect("a file");
+    let call = |line: String| {
+        let call = store.shell(&line).env("DBLOCK_CONFIG", &settings);
+        call.run().code(0)
+    };
+
+    for (key, name, value, from) in [
+        ("nightly", "ttl", "5m", "default for this key"),
+        ("frequent", "ttl", "50s", "default for this key"),
+        ("plain", "ttl", "30s", "up to 5m with --every"),
+        ("plain", "history-keep", "731d", "'dblock gc' keeps 90d"),
+    ] {
+        let rows = call(format!("dblock config show --json --key {key}")).json();
+        let mut rows = rows.as_array().expect("an array").iter();
+        let row = rows.find(|row| row["name"] == name).expect(name);
+        assert_eq!(row["value"], value);
+        assert!(row["from"].to_string().contains(from), "{row}");
+    }
+    call("dblock run --key frequent -- printenv DBLOCK_TTL_MS".to_owned()).stdout("50000\n");
+}
+
+#[test]
 fn a_url_in_a_section_is_not_taken_for_a_missing_one() {
     let store = TestStore::embedded();
     let settings = store.file("config.toml");

@@ -112,7 +112,8 @@ fn settings() {
     }
     let in_force = show("").code(0).json();
     for setting in in_force.as_array().expect("an array") {
-        if setting["from"] == "default" {
+        let from = setting["from"].as_str().expect("a source");
+        if from.split(';').next() == Some("default") {
             let name = setting["name"].as_str().expect("a name");
             facts.push(format!("default: {name} = {}", setting["value"]));
         }
