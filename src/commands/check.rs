@@ -33,14 +33,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     let why = match lease_file {
         Some(place) => match place.read(&owner) {
             LeaseReading::Held(record, left) => {
-                // An older dblock may have started the job. It recorded only the table, and supported
-                // only MySQL's fence.
-                let fence = match (record.fence, &record.table) {
-                    (Some(fence), _) => Some(fence),
-                    (None, Some(table)) => store::fence(table, &record.grant),
-                    (None, None) => None,
-                };
-                return report_held(session.console, args, &record.grant, left, fence);
+                return report_held(session.console, args, &record.grant, left, record.fence);
             }
             LeaseReading::Not(cause) => {
                 return Ok(report_not_held(session.console, &why_not_held(&key, cause)));

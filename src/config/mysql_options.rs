@@ -175,12 +175,6 @@ impl MysqlOptions {
                     .map_err(|why| why.prefixed(format!("{name}: ")))?;
                 layer.connect_timeout = Some(Sourced::new(limit, origin));
             }
-            // Not an error, because version 0.1 accepts `quorum` here by accident.
-            (.., Some(_)) if is_own && name == "quorum" => {
-                layer
-                    .advice
-                    .push(format!("{origin}: quorum has no effect on MySQL"));
-            }
             _ if is_own && loose.is_none() => {
                 let fields = Field::allowed_in(Places::OPTION_FILE).map(Field::name);
                 let known: Vec<_> = fields.chain(OTHER_OPTIONS).collect();
@@ -373,7 +367,7 @@ mod tests {
             ),
             ("[dblock]\nloose_pasword=s3cret\n", None),
             ("[client]\nquorum\nsettle\n", None),
-            ("[dblock]\nquorum=0\n", None),
+            ("[dblock]\nquorum=0\n", Some("unknown name 'quorum'")),
             ("[client]\nport\n", Some("needs a value")),
             (
                 "[client]\nconnect_timeout=s3cret\n",

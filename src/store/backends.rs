@@ -3,7 +3,6 @@
 use super::contract::capabilities::{Capabilities, Requirement};
 use super::contract::endpoint::{Driver, Endpoint};
 use super::settings::url_error::UrlError;
-use crate::lock::Grant;
 use crate::problem::Problem;
 
 /// How to log in to a store, and so which sources besides its URL may contain the
@@ -128,17 +127,4 @@ pub(crate) fn refusal(
     needs
         .iter()
         .find_map(|(option, need)| own.unsupported_reason(option, *need, &all))
-}
-
-/// Returns [`Endpoint::fence`] for a lock table in MySQL, if this build includes that store.
-#[must_use]
-#[cfg_attr(
-    not(feature = "mysql"),
-    expect(unused_variables, reason = "only MySQL needs them")
-)]
-pub(crate) fn fence(table: &str, grant: &Grant) -> Option<String> {
-    #[cfg(feature = "mysql")]
-    return Some(super::mysql::fence_sql(table, grant));
-    #[cfg(not(feature = "mysql"))]
-    None
 }

@@ -66,7 +66,7 @@ pub use settings::url_error::UrlError;
 
 pub(crate) use crate::lock::{Acquired, Revive};
 pub(crate) use address::{Address, endpoint};
-pub(crate) use backends::{Login, fence, offers, refusal};
+pub(crate) use backends::{Login, offers, refusal};
 use contract::answers::SWEEP_BATCH_SIZE;
 pub(crate) use contract::answers::{Connected, LockingSession, Page, Place, Swept};
 pub(crate) use contract::capabilities::{Capabilities, Feature, Requirement};

@@ -137,7 +137,7 @@ impl LockTable for ReconnectingClient {
 /// The lock is a shared one: it blocks changes to the row, but no other transaction
 /// that does the same. It must be inside the subquery, because the lock of an outer
 /// query does not cover the subquery's tables.
-pub(in crate::store) fn fence_sql(table: &str, grant: &Grant) -> String {
+pub(super) fn fence_sql(table: &str, grant: &Grant) -> String {
     let is_held = SQL.is_held_sql(grant, Revive::Refused);
     let count = format!("SELECT COUNT(*) FROM {table} WHERE {is_held} LOCK IN SHARE MODE");
     assertion_sql("held", &count)

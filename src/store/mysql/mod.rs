@@ -58,4 +58,3 @@ mod sql;
 mod store;
 
 pub(super) use endpoint::DRIVER;
-pub(super) use locks::fence_sql;
