@@ -2,13 +2,17 @@
 //! each of which has its own file.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::crontab::note::LineNote;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
+use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
 use crate::script::steps::flocked_files;
 use crate::system::shell::quote;
+
+const HOUR: Duration = Duration::from_secs(3600);
 
 /// Returns a note for each file that several jobs of a converted crontab lock. It is about the first
 /// of their lines, and `number` gives the numbers by which the user knows the others.
@@ -31,11 +35,7 @@ pub(crate) fn check_shared_flocks(
             continue;
         }
 
-        let mut lines: Vec<_> = jobs
-            .iter()
-            .map(|job| number(job.line).to_string())
-            .collect();
-        lines.dedup();
+        let lines = line_numbers(jobs.iter().copied(), &number);
         let (others, all) = match &lines[1..] {
             [one] => (format!("the job on line {one}"), "both lines"),
             several => (
@@ -43,20 +43,84 @@ pub(crate) fn check_shared_flocks(
                 "all these lines",
             ),
         };
+        let mut text = format!(
+            "this job and {others} use flock on {file}, but flock cannot stop them from \
+             overlapping if they run on different hosts; after converting the crontab, edit {all} \
+             on each host and replace flock and its file argument with 'dblock run --key {} \
+             --wait --'",
+            quote(&file)
+        );
 
-        notes.push(LineNote::new(
-            number(jobs[0].line),
-            format!(
-                "this job and {others} use flock on {file}, but flock cannot stop them from \
-                 overlapping if they run on different hosts; after converting the crontab, edit \
-                 {all} on each host and replace flock and its file argument with 'dblock run \
-                 --key {} --wait --' (if the line uses flock -n, use '--quiet --busy-exit 0' \
-                 instead of --wait)",
-                quote(&file)
-            ),
-        ));
+        // A skipped run counts as a success, so a nightly dump that skips would go unnoticed.
+        let may_skip = |job: &&JobLine<'_>| has_nonblocking_flock(job, &file) && is_frequent(job);
+        let skipping = line_numbers(jobs.iter().copied().filter(may_skip), &number);
+        text += &advice_on_skipping(&skipping);
+
+        notes.push(LineNote::new(number(jobs[0].line), text));
     }
     notes
+}
+
+fn line_numbers<'a>(
+    jobs: impl Iterator<Item = &'a JobLine<'a>>,
+    number: impl Fn(usize) -> usize,
+) -> Vec<String> {
+    let mut lines: Vec<_> = jobs.map(|job| number(job.line).to_string()).collect();
+    lines.dedup();
+    lines
+}
+
+/// Returns the end of the note, about the lines that should give up if the lock is busy.
+fn advice_on_skipping(lines: &[String]) -> String {
+    let which = match lines {
+        [] => return String::new(),
+        [one] => format!("line {one}, which uses flock -n and is"),
+        several => format!("lines {}, which use flock -n and are", several.join(", ")),
+    };
+    format!(
+        "; on {which} due more often than hourly, write '--quiet --busy-exit 0' instead of --wait \
+         (a skipped run then counts as a success)"
+    )
+}
+
+/// Returns whether a job is due more often than hourly.
+fn is_frequent(job: &JobLine<'_>) -> bool {
+    let of_every = LockedCommand::parse(job).and_then(|locked| locked.period());
+    let period = of_every.or_else(|| Some(times_of(job).ok()??.period));
+    period.is_some_and(|period| period < HOUR)
+}
+
+/// Returns whether a line has `flock -n FILE`, if only within a script.
+fn has_nonblocking_flock(job: &JobLine<'_>, file: &str) -> bool {
+    let words: Vec<_> = job
+        .tokens
+        .iter()
+        .flat_map(|token| token.text.split_whitespace())
+        .map(|word| word.trim_matches(['\'', '"']))
+        .collect();
+
+    let mut calls = words.split(|word| is_flock(word)).skip(1);
+    calls.any(|arguments| {
+        // The values of flock's options are numbers.
+        let count = arguments
+            .iter()
+            .take_while(|word| word.starts_with('-') || word.parse::<f64>().is_ok())
+            .count();
+        let (options, operands) = arguments.split_at(count);
+        operands.join(" ").starts_with(file) && options.iter().any(|word| is_nonblocking(word))
+    })
+}
+
+/// In a script, an operator may come directly before the program, as in `cd /srv;flock`.
+fn is_flock(word: &str) -> bool {
+    word.rsplit(['/', ';', '&', '|', '(']).next() == Some("flock")
+}
+
+fn is_nonblocking(option: &str) -> bool {
+    match option.strip_prefix("--") {
+        Some(name) => ["nb", "nonblock", "nonblocking"].contains(&name),
+        None => option.contains('n'),
+    }
 }
 
 fn key_of(job: &JobLine<'_>) -> Option<String> {

@@ -1,5 +1,7 @@
 //! A line that starts `dblock run`.
 
+use std::time::Duration;
+
 use super::arguments::{RunOption, are_for_dblock, parse_run_options, position_of_dblock};
 use super::command::{random_delay, simple_commands};
 use super::date_test::TestedDays;
@@ -7,7 +9,9 @@ use super::directives::NamedKeys;
 use super::job_line::JobLine;
 use super::naming::looks_generated;
 use super::times::Times;
+use crate::cli;
 use crate::crontab::note::LineNote;
+use crate::schedule::Every;
 use crate::script::redirections::is_harmless_on_every_host;
 use crate::script::roles::is_preparation;
 use crate::script::shell::ShellToken;
@@ -91,6 +95,14 @@ impl<'a> LockedCommand<'a> {
 
     pub(in crate::crontab) fn value(&self, name: &str) -> Option<&str> {
         self.option(name)?.value.as_deref()
+    }
+
+    /// Returns the shortest time between two due times of its `--every`.
+    pub(in crate::crontab) fn period(&self) -> Option<Duration> {
+        Some(match cli::parse_every(self.value("every")?).ok()? {
+            Every::Calendar(calendar) => calendar.min_period(),
+            Every::Interval(interval) => interval,
+        })
     }
 
     /// Returns the words of its job, for comparison.

@@ -227,6 +227,36 @@ fn the_advice_on_a_shared_flock_leaves_the_inner_ttl_to_its_default() {
 }
 
 #[test]
+fn only_a_frequent_entry_with_flock_n_is_advised_to_skip() {
+    let advice_on = |entries: &str| {
+        let text = converted(entries, Some(Format::User)).expect(entries).text;
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        check_shared_flocks(&table, |line| line).remove(0).text
+    };
+    let dump = "0 2 * * * flock -n /l /opt/dump\n";
+
+    for (entry, may_skip) in [
+        ("*/5 * * * * flock -n /l /opt/job", true),
+        ("*/5 * * * * /usr/bin/flock -E 0 -xn /l /opt/job", true),
+        ("*/30 * * * * cd /srv;flock --nonblock '/l' ./job", true),
+        ("*/5 * * * * flock /l /opt/job -n", false),
+        ("*/5 * * * * flock -w 9 /l /opt/job", false),
+        ("*/5 * * * * flock -n /own flock /l /opt/job", false),
+        ("0 * * * * flock -n /l /opt/job", false),
+    ] {
+        let advice = advice_on(&format!("{dump}{entry}\n"));
+        assert_eq!(advice.contains("--busy-exit"), may_skip, "{advice}");
+        assert_eq!(advice.contains("; on line 2, "), may_skip, "{advice}");
+    }
+
+    let advice = advice_on(&format!(
+        "* * * * * flock -n /l /opt/a\n{dump}* * * * * flock -n /l /opt/b\n"
+    ));
+    assert!(advice.contains("; on lines 1, 3, "), "{advice}");
+    assert!(advice.ends_with("counts as a success)"), "{advice}");
+}
+
+#[test]
 fn a_service_that_cron_keeps_starting_must_not_wait() {
     let line = |start: &str, options: &str| {
         format!("{start} dblock run --service -k w {options} -- /opt/w\n")
