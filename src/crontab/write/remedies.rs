@@ -96,7 +96,7 @@ pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
         }
         Doubt::EndsIn(_) => format!(
             "use {ACCEPT_FILTER} to treat exit status 1 as success; \
-            dblock still won't see failures earlier in the pipeline"
+            a failure earlier in the pipeline still fails the run"
         ),
         Doubt::LooksForItself(_) => {
             "remove that check from the script, because the lock makes it unnecessary".to_owned()
