@@ -30,7 +30,7 @@ pub(crate) use ask::answers::{Answers, Draft};
 pub(crate) use ask::changes::{ChangedLine, changed_lines};
 pub(crate) use ask::proposals::{Proposal, propose, remarks_on_proposed_lines};
 pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
-pub(crate) use check::advice::collect_advice;
+pub(crate) use check::advice::{advice_counted_by_strict, collect_advice};
 pub(crate) use check::flocks::check_shared_flocks;
 pub(crate) use check::mistakes::find_mistakes;
 pub(crate) use check::refusals::check_refused_lines;

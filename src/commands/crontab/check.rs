@@ -24,9 +24,6 @@ pub(super) fn check(
         Ok(table) => {
             problems = crontab::find_mistakes(&table, &machine);
             warnings = crontab::review(&table, &machine);
-            if args.strict {
-                problems.append(&mut warnings);
-            }
             advice.extend(
                 crontab::collect_advice(&table, &machine)
                     .iter()
@@ -37,6 +34,12 @@ pub(super) fn check(
                 &machine,
                 BTreeSet::new(),
             ));
+            if args.strict {
+                let counted = crontab::advice_counted_by_strict(&table, &machine);
+                advice.retain(|note| !counted.contains(note));
+                problems.append(&mut warnings);
+                problems.extend(counted);
+            }
             if input.is_ignored_by_cron() {
                 let text = "this host's cron is BusyBox's crond, which never reads this file; put the \
                             entries, without the user name, into /etc/crontabs/USER";

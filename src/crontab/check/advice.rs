@@ -3,8 +3,8 @@
 //! host, a variable that cron refuses or must not mail, a slip in dblock's arguments, a TTL that outlasts
 //! the next run, a job that gives up when it sees dblock in `ps`, or a service whose standbys pile up.
 //!
-//! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
-//! nothing here changes an exit status.
+//! Deployments depend on `--strict`, and such a crontab may be meant as it is. So only
+//! [`advice_counted_by_strict`] changes an exit status.
 
 use super::calls::advice_on_calls;
 use super::date_tests::check_date_tests_under_lock;
@@ -13,17 +13,18 @@ use super::passwords::check_mailed_passwords;
 use super::preferences::check_preferred_hosts;
 use super::recipients::check_shared_recipients;
 use super::refusals::{advice_on_variables, check_time_fields};
+use super::settings::check_entries_that_need_every;
 use super::status::check_hidden_statuses;
-use crate::cli::{self, OPTIONS_OF_EVERY, advice_on_missing_every};
+use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::alert::{Discarded, why_alerts_are_discarded};
 use crate::crontab::read::directives::named_keys;
+use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
 use crate::crontab::read::scheduled::{scheduled_lines_by_job, times_of};
 use crate::crontab::read::table::Table;
 use crate::durations;
-use crate::schedule::Every;
 
 /// Returns the advice, in the order of its lines.
 pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
@@ -60,32 +61,55 @@ pub(crate) fn collect_advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advi
     advice
 }
 
+/// Returns the advice that `--strict` counts as mistakes. It is part of [`collect_advice`] and of
+/// the advice on settings.
+pub(crate) fn advice_counted_by_strict(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+    let mut notes = check_entries_that_need_every(table, host);
+    for job in &table.jobs {
+        if let Some(why @ (Discarded::DevNull | Discarded::File)) = why_alerts_are_discarded(job) {
+            notes.push(note_on_discarded_alerts(job, why));
+        }
+    }
+    notes
+}
+
 fn check_alert_delivery<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let (why, remedy) = match why_alerts_are_discarded(job)? {
-            Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above this entry"),
-            Discarded::VariableInMailto => (
-                "cron does not expand variables in MAILTO (only recent versions of cronie do)",
-                "put the actual address in MAILTO",
-            ),
-            Discarded::DevNull => (
-                "this entry's output goes to /dev/null",
-                "remove that redirection so that cron can mail the output",
-            ),
-            Discarded::MailOnlyOnFailure => (
-                "the -n option stops cron from mailing them",
-                "remove the -n option",
-            ),
-            Discarded::Chronic => (
-                "chronic and cronic show output only after a failure",
-                "run dblock without that wrapper",
-            ),
-        };
-        Some(job.note(format!(
-            "nobody will receive these alerts, because {why}; {remedy}, or send the alerts with \
-             --command"
-        )))
+        Some(note_on_discarded_alerts(
+            job,
+            why_alerts_are_discarded(job)?,
+        ))
     })
+}
+
+fn note_on_discarded_alerts(job: &JobLine<'_>, discarded: Discarded) -> LineNote {
+    const REMOVE_REDIRECTION: &str = "remove that redirection so that cron can mail the output";
+    let (why, remedy) = match discarded {
+        Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above this entry"),
+        Discarded::VariableInMailto => (
+            "cron does not expand variables in MAILTO (only recent versions of cronie do)",
+            "put the actual address in MAILTO",
+        ),
+        Discarded::DevNull => ("this entry's output goes to /dev/null", REMOVE_REDIRECTION),
+        Discarded::File => ("this entry's output goes to a file", REMOVE_REDIRECTION),
+        Discarded::MailOnlyOnFailure => (
+            "the -n option stops cron from mailing them",
+            "remove the -n option",
+        ),
+        Discarded::Chronic => (
+            "chronic and cronic show output only after a failure",
+            "run dblock without that wrapper",
+        ),
+    };
+
+    let mut text = format!(
+        "nobody will receive these alerts, because {why}; {remedy}, or send the alerts with \
+         --command"
+    );
+    if discarded == Discarded::File {
+        text += "; if something monitors that file, put '# dblock: skip' above this entry";
+    }
+    job.note(text)
 }
 
 fn check_unreadable_times<'a>(
@@ -186,10 +210,7 @@ fn check_ttls_beyond_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = 
         let locked = LockedCommand::parse(job)?;
         let written = locked.value("ttl")?;
         let ttl = durations::duration(written).ok()?;
-        let period = match cli::parse_every(locked.value("every")?).ok()? {
-            Every::Calendar(calendar) => calendar.min_period(),
-            Every::Interval(interval) => interval,
-        };
+        let period = locked.period()?;
         if ttl < period {
             return None;
         }

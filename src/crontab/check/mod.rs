@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `mistakes.rs` | what makes `--check` fail |
 //! | `review.rs` | what it only mentions, unless it has `--strict` |
-//! | `advice.rs` | what it only mentions, even then |
+//! | `advice.rs` | what it only mentions even then, and the two exceptions |
 //! | `settings.rs` | the advice on the configuration file, and on a job that each host may run in turn |
 //! | `status/`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
 //! | `refusals.rs`, `time_fields.rs` | the lines that cron refuses or misreads |

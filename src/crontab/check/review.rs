@@ -187,7 +187,7 @@ fn review_conversion(
                 .into(),
         );
     }
-    if job.is_skipped() && !job.is_directive_stray {
+    if job.has_own_skip_comment() {
         texts.push(
             "this job has a '# dblock: skip' comment, but it still runs under the lock; remove \
              either the comment or 'dblock run'"

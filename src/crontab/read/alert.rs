@@ -6,7 +6,7 @@ use super::arguments::position_of_dblock;
 use super::job_line::JobLine;
 use crate::cli::CrontabFormat as Format;
 use crate::script::shell::ShellToken;
-use crate::script::steps::is_among;
+use crate::script::steps::{is_among, parse_steps};
 
 /// Why nobody gets what an entry prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub(in crate::crontab) enum Discarded {
     /// cronie expands a variable in `MAILTO`, so the mail may still arrive.
     VariableInMailto,
     DevNull,
+    /// A log file, which no later command of the entry could send on.
+    File,
     /// cronie's `-n`. `alert` exits with 0 when it has printed its message.
     MailOnlyOnFailure,
     /// chronic(1) and cronic have the same effect.
@@ -52,7 +54,18 @@ pub(in crate::crontab) fn why_mail_reaches_nobody(job: &JobLine<'_>) -> Option<&
 /// Returns why nobody gets the messages of an entry with `dblock alert`, if the crontab shows that.
 pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<Discarded> {
     let rest = tokens_after_alert(job)?;
-    if rest.iter().any(may_deliver_alerts) {
+    let own_length = rest.iter().take_while(|token| !token.is_control()).count();
+    let (own, after) = rest.split_at(own_length);
+    let redirection = own.windows(2).rfind(|pair| pair[0].redirects_output());
+    if let Some(pair) = redirection {
+        let mut arguments = own.iter().filter(|token| **token != pair[1]);
+        if arguments.any(may_deliver_alerts) {
+            return None;
+        }
+        if let Some(why) = why_file_discards_alerts(job, &pair[1].text, after) {
+            return Some(why);
+        }
+    } else if rest.iter().any(may_deliver_alerts) {
         return None;
     }
 
@@ -62,8 +75,8 @@ pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<
         return Some(Discarded::Chronic);
     }
 
-    if let Some(pair) = rest.windows(2).rfind(|pair| pair[0].redirects_output()) {
-        return (pair[1].text == "/dev/null").then_some(Discarded::DevNull);
+    if redirection.is_some() {
+        return None;
     }
 
     if let Some(why) = why_mail_reaches_nobody(job) {
@@ -79,6 +92,26 @@ pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<
         return Some(Discarded::MailOnlyOnFailure);
     }
     None
+}
+
+/// Judges the file to which `dblock alert` writes. `after` is the rest of the entry.
+fn why_file_discards_alerts(
+    job: &JobLine<'_>,
+    path: &str,
+    after: &[ShellToken],
+) -> Option<Discarded> {
+    if path == "/dev/null" {
+        return Some(Discarded::DevNull);
+    }
+
+    // `/proc/1/fd/1` is a container's log, and `$LOG` may be anything.
+    let is_unknown = path.starts_with(['$', '`']) && !path.contains('/');
+    let may_be_stream = is_unknown || path.starts_with("/dev/") || path.starts_with("/proc/");
+    let may_be_read = !parse_steps(after).is_empty() || job.has_own_skip_comment();
+    if may_be_stream || may_be_read {
+        return None;
+    }
+    Some(Discarded::File)
 }
 
 /// For an entry whose alerts cron mails, and which does not name its recipient, returns the values

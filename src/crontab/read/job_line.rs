@@ -87,6 +87,11 @@ impl JobLine<'_> {
         self.directive == Some(SKIP)
     }
 
+    /// Returns whether it has a skip comment that was not meant for another entry.
+    pub(in crate::crontab) fn has_own_skip_comment(&self) -> bool {
+        self.is_skipped() && !self.is_directive_stray
+    }
+
     /// Protects the `%` in a new part of its command from cron.
     pub(in crate::crontab) fn escape_percent(&self, text: &str) -> String {
         match self.format {

@@ -87,14 +87,14 @@ fn the_check_remarks_on_a_nightly_entry_only_if_nothing_prevents_a_second_run() 
     let sections = "[[key]]\nmatch = 'declared'\nevery = '0 2 * * *'";
     fs::write(&settings, format!("url = '{}'\n{sections}\n", store.url())).expect("a file");
 
-    for (times, options, ending) in [
-        ("0 2 * * *", "--key k", Some("add --every '0 2 * * *'")),
-        ("@weekly", "--key k", Some("add --every '@weekly'")),
-        (
-            "0 2 * * *",
-            "--key k --slots 2",
-            Some("one host after another"),
-        ),
+    let without_advice = Some("one host after another\n");
+    for (start, options, words) in [
+        ("0 2 * * *", "--key k", Some("add --every '0 2 * * *';")),
+        ("@weekly", "--key k", Some("add --every '@weekly';")),
+        ("0 2 * * *", "--key k --slots 2", without_advice),
+        ("0 2 * * *", "--key k --wait", without_advice),
+        ("0 2 * * *", "--key k --shared", without_advice),
+        ("# dblock: skip\n0 2 * * *", "--key k", None),
         ("0 2,14 * * *", "--key k", None),
         ("@reboot", "--key k", None),
         ("0 2 * * *", "--key k --every '0 2 * * *'", None),
@@ -105,28 +105,31 @@ fn the_check_remarks_on_a_nightly_entry_only_if_nothing_prevents_a_second_run() 
         ("0 2 * * *", "--key k-$(hostname)", None),
         ("0 2 * * *", "--key declared", None),
     ] {
-        let entry = format!("{times} {PROGRAM} run {options} -- true");
+        let entry = format!("{start} {PROGRAM} run {options} -- true");
         fs::write(
             &table,
             format!("DBLOCK_CONFIG={}\n{entry}\n", settings.display()),
         )
         .expect("a file");
         let check = |option| {
-            store
-                .dblock()
-                .args(["crontab", "--check", "--strict", option])
-                .arg(&table)
-                .run()
-                .code(0)
+            let call = store.dblock().args(["crontab", "--check", "--verbose"]);
+            call.args(option).arg(&table).run()
         };
 
-        check("--quiet").stdout("").quiet();
-        match ending {
-            Some(ending) => check("--verbose")
-                .stdout("no problems\n1 warning; see above\n")
-                .one_line(&[&format!("{ending}\n")]),
-            None => check("--verbose").stdout("no problems\n").quiet(),
+        let (plain, strict) = (check(None).code(0), check(Some("--strict")));
+        let Some(words) = words else {
+            strict.code(0).stdout("no problems\n").quiet();
+            continue;
         };
+        plain
+            .stdout("no problems\n1 warning; see above\n")
+            .one_line(&[words]);
+        if words.contains("--every") {
+            let strict = strict.code(1).quiet();
+            assert!(strict.text().contains(words), "{strict:?}");
+        } else {
+            strict.code(0).one_line(&[words]);
+        }
     }
 }
 

@@ -14,7 +14,7 @@ fn advice_for(text: &str) -> Vec<Advice> {
     collect_advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
 }
 
-/// Asserts that a crontab gets the advice with these words, and still passes `--strict`.
+/// Asserts that a crontab gets the advice with these words, and no mistake or other warning.
 fn assert_only_advice(text: &str, words: &str) {
     let notes = Vec::from_iter(advice_for(text).into_iter().map(|it| it.note));
     assert_one_note(&notes, words, text);
@@ -51,7 +51,8 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         */5 * * * * -n dblock alert                                => remove the -n
         MAILTO=""\n*/5 * * * * dblock alert --command page         =>
         MAILTO=""\n*/5 * * * * dblock alert | logger               =>
-        MAILTO=""\n*/5 * * * * dblock alert >>/log                 =>
+        MAILTO=""\n*/5 * * * * dblock alert >>/log; send /log      =>
+        MAILTO=""\n*/5 * * * * dblock alert && ping >/dev/null     => MAILTO is empty
         MAILTO=""\nMAILTO=ops\n*/5 * * * * dblock alert 2>/dev/null =>
         DBLOCK_PREFER=192.0.2.1\n0 2 * * * RUN x                   => it is an address
         DBLOCK_PREFER=web-1,2001:db8::1\n0 2 * * * RUN x           => it is an address
@@ -71,6 +72,35 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
     for (text, words) in cases(table) {
         let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
+    }
+}
+
+#[test]
+fn strict_counts_an_alert_whose_own_output_nobody_reads() {
+    let table = r#"
+        */5 * * * * dblock alert >/dev/null                         => goes to /dev/null
+        */5 * * * * dblock alert &>/dev/null && curl "$URL" | cat   => goes to /dev/null
+        */5 * * * * chronic dblock alert >/dev/null                 => goes to /dev/null
+        # dblock: skip\n*/5 * * * * dblock alert >/dev/null         => goes to /dev/null
+        */5 * * * * dblock alert >>/var/log/alerts 2>&1             => '# dblock: skip'
+        */5 * * * * cd /srv && dblock alert >>alerts.log;           => goes to a file
+        */5 * * * * dblock alert >>$HOME/alerts-$(hostname)         => goes to a file
+        */5 * * * * if true; then dblock alert >/log; fi            => goes to a file
+        # dblock: skip\n*/5 * * * * dblock alert >>/log             =>
+        */5 * * * * dblock alert >/log && send </log                =>
+        */5 * * * * dblock alert >/proc/1/fd/1                      =>
+        */5 * * * * dblock alert >/dev/stderr                       =>
+        */5 * * * * dblock alert >>$LOG                             =>
+        */5 * * * * dblock alert $OPTIONS >/dev/null                =>
+        */5 * * * * dblock alert 2>>/log                            =>
+        */5 * * * * dblock alert --command page >/dev/null          =>
+        */5 * * * * dblock alert >>/log --command=page              =>
+        */5 * * * * dblock alert && curl -fsS example.com >/dev/null =>"#;
+    for (text, words) in cases(table) {
+        assert_only_advice(&text, words);
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        let counted = crate::crontab::advice_counted_by_strict(&table, &FakeHost);
+        assert_one_note(&counted, words, &text);
     }
 }
 
@@ -219,14 +249,6 @@ fn the_advice_on_a_shared_flock_names_every_entry() {
 }
 
 #[test]
-fn the_advice_on_a_shared_flock_leaves_the_inner_ttl_to_its_default() {
-    let text = format!("{START}a --ttl 90s -- flock /l a\n{START}b --ttl 5m -- flock /l b\n");
-    let table = Table::read(&text, None, &FakeHost).expect(&text);
-    let notes = check_shared_flocks(&table, |line| line);
-    assert_one_note(&notes, "'dblock run --key /l --wait --'", &text);
-}
-
-#[test]
 fn only_a_frequent_entry_with_flock_n_is_advised_to_skip() {
     let advice_on = |entries: &str| {
         let text = converted(entries, Some(Format::User)).expect(entries).text;
@@ -254,6 +276,14 @@ fn only_a_frequent_entry_with_flock_n_is_advised_to_skip() {
     ));
     assert!(advice.contains("; on lines 1, 3, "), "{advice}");
     assert!(advice.ends_with("counts as a success)"), "{advice}");
+}
+
+#[test]
+fn the_advice_on_a_shared_flock_leaves_the_inner_ttl_to_its_default() {
+    let text = format!("{START}a --ttl 90s -- flock /l a\n{START}b --ttl 5m -- flock /l b\n");
+    let table = Table::read(&text, None, &FakeHost).expect(&text);
+    let notes = check_shared_flocks(&table, |line| line);
+    assert_one_note(&notes, "'dblock run --key /l --wait --'", &text);
 }
 
 #[test]
