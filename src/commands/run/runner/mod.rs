@@ -8,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use super::delivery::Delivery;
-use super::observer::Observer;
+use super::observer::{Observer, describe_blind_spots};
 use super::result::RunResult;
 use super::service::ServiceReporter;
 use super::setup::Setup;
@@ -125,23 +125,43 @@ impl<'a> Runner<'a> {
         }
     }
 
+    fn choose_observer(&mut self) -> io::Result<Option<Observer>> {
+        let Some(period) = self.period_if_observed()? else {
+            return Ok(None);
+        };
+
+        if self.setup.console.verbose {
+            for line in describe_blind_spots(self.spec, period) {
+                self.setup.console.info(&line);
+            }
+        }
+        Ok(Observer::new(self.spec, period))
+    }
+
+    /// Returns the time between the job's runs, if its steps are to be observed.
+    ///
     /// A job is observed if its success keeps others from running it. So is a scheduled job's
     /// command without `--every`, whose success would clear the job's failure. Any other run keeps
     /// the status of its command, as under flock(1).
-    fn choose_observer(&mut self) -> io::Result<Option<Observer>> {
+    fn period_if_observed(&mut self) -> io::Result<Option<Duration>> {
         if let Some(start) = &self.setup.scheduled_start {
-            return Ok(Observer::new(self.spec, start.period()));
+            return Ok(Some(start.period()));
         }
+        if self.spec.plan.runs_once {
+            return Ok(Some(Duration::MAX));
+        }
+
         // Most commands have nothing to observe, and so need no further call to the store.
-        let observer = Observer::new(self.spec, Duration::MAX);
-        if observer.is_none() || self.spec.plan.runs_once {
-            return Ok(observer);
+        let has_something_to_say = self.setup.console.verbose
+            && !describe_blind_spots(self.spec, Duration::MAX).is_empty();
+        if !has_something_to_say && Observer::new(self.spec, Duration::MAX).is_none() {
+            return Ok(None);
         }
 
         Ok(match self.read_schedule()? {
             Some(state) if state.job.is_own_command(&self.setup.claimant) => {
                 let start = ScheduledStart::starting_at(state.job.every(), clock::host_time());
-                Observer::new(self.spec, start.period())
+                Some(start.period())
             }
             _ => None,
         })
