@@ -1,52 +1,26 @@
 //! The parts from which the daily cost of a fleet is calculated, on a MariaDB with a binary log.
 
-use std::thread;
 use std::time::Duration;
 
 use crate::report::Report;
+use crate::support::faketime::FalseClock;
+use crate::support::fleet::Fleet;
+use crate::support::host_names::may_name_hosts;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 
 const HOUR_MS: u64 = 3_600_000;
+const BINARY_LOG: [&str; 2] = ["--log-bin=bin", "--server-id=1"];
 
 pub(crate) fn measure(report: &mut Report) {
-    let server = Server::start_with(&["--log-bin=bin", "--server-id=1"]);
-    let store = TestStore::on(&server);
-    let mut note = |what: &str, action: &dyn Fn()| {
-        let idle = cost(&server, &|| {});
-        let [logins, commits, bytes, rows] = cost(&server, action);
-        let logins = logins - idle[0];
-        let facts =
-            format!("{logins} logins, {commits} commits, {bytes} log bytes, {rows} rows read");
-        report.note(&format!("{what} (MariaDB)"), &facts);
-    };
-
+    assert!(may_name_hosts(), "each host needs a name of its own");
     for hosts in [3, 100] {
-        let start = || {
-            store
-                .run(&format!("k{hosts}"))
-                .args(["--every", "20s"])
-                .job("sleep 5")
-                .start()
-        };
-        let due_time = || {
-            for host in Vec::from_iter((0..hosts).map(|_| start())) {
-                host.wait().code(0).quiet();
-            }
-        };
-        // The first due time also creates the key's records.
-        due_time();
-        thread::sleep(Duration::from_secs(20));
-        note(
-            &format!("a due time on {hosts} hosts, a job of 5 s"),
-            &due_time,
-        );
-        store
-            .dblock()
-            .args(["retire", &format!("k{hosts}")])
-            .run()
-            .code(0);
+        measure_due_time(report, hosts);
     }
+
+    let server = Server::start_with(&BINARY_LOG);
+    let store = TestStore::on(&server);
+    let mut note = |what: &str, action: &dyn Fn()| note_cost(report, &server, what, action);
     for (what, job) in [
         ("a plain run", "true"),
         ("the same with ten renewals", "sleep 10.5"),
@@ -86,6 +60,40 @@ pub(crate) fn measure(report: &mut Report) {
     for job in running {
         job.wait().code(0);
     }
+}
+
+/// Measures an hourly job on hosts that have different names, and so ask for the lock in order.
+fn measure_due_time(report: &mut Report, hosts: u32) {
+    let clock = FalseClock::new();
+    let server = Server::start_under_with(&clock, "UTC", &BINARY_LOG);
+    let fleet = Fleet::under(clock, TestStore::on(&server));
+    let due_time = |hour: u32| {
+        fleet.at(&format!("01-08 {hour}:00:01"));
+        let entry = "dblock run --key k --every '0 * * * *' -- sleep 5";
+        let starts: Vec<_> = (1..=hosts)
+            .map(|number| fleet.shell_on(&format!("web-{number:03}"), entry).start())
+            .collect();
+        for start in starts {
+            start.wait_within(Duration::from_secs(120)).code(0).quiet();
+        }
+    };
+
+    // The hosts have an order only once they have started the job twice.
+    due_time(10);
+    due_time(11);
+    for hour in [12, 13] {
+        let what = format!("the due time {hour}:00 on {hosts} hosts, a job of 5 s");
+        note_cost(report, &server, &what, &|| due_time(hour));
+    }
+}
+
+fn note_cost(report: &mut Report, server: &Server, what: &str, action: &dyn Fn()) {
+    let idle = cost(server, &|| {});
+    let [logins, commits, bytes, rows] = cost(server, action);
+    let logins = logins - idle[0];
+
+    let facts = format!("{logins} logins, {commits} commits, {bytes} log bytes, {rows} rows read");
+    report.note(&format!("{what} (MariaDB)"), &facts);
 }
 
 /// Returns by how much an action raises the server's counters, whose reading costs logins too.

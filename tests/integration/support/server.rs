@@ -225,9 +225,15 @@ impl Server {
     /// Starts a private server whose clock the test sets, in a time zone.
     #[track_caller]
     pub(crate) fn start_under(clock: &FalseClock, zone: &str) -> Self {
+        Self::start_under_with(clock, zone, &[])
+    }
+
+    /// Like [`Self::start_under`], with further flags.
+    #[track_caller]
+    pub(crate) fn start_under_with(clock: &FalseClock, zone: &str, flags: &[&str]) -> Self {
         let mariadbd = mariadbd().map(|program| clock.wrap(&program, zone));
         mariadbd
-            .and_then(|mariadbd| Self::try_start_program(&Program::mariadb(mariadbd)?, &[]))
+            .and_then(|mariadbd| Self::try_start_program(&Program::mariadb(mariadbd)?, flags))
             .unwrap_or_else(|problem| panic!("{problem}"))
     }
 
