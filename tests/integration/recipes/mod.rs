@@ -761,6 +761,13 @@ fn a_job_that_needs_another_to_have_succeeded() {
     host.call(dump).run().code(0);
     host.call(copy).run().code(0);
     assert_eq!(host.calls(), "dump.sh \ndump.sh \ncopy.sh \n");
+
+    // A recent success does not cover up a later failure.
+    host.program("dump.sh", "exit 1");
+    let again = |line: &str| line.replacen(" --key ", " --trigger manual --key ", 1);
+    host.store.age_schedules(86_400);
+    host.call(&again(dump)).run().code(1);
+    host.call(&again(copy)).run().code(2);
 }
 
 #[test]
