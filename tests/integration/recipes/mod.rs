@@ -27,6 +27,7 @@ use tempfile::TempDir;
 
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, search_path};
+use crate::support::faketime::FalseClock;
 use crate::support::pty::{DASH, Terminal};
 use crate::support::server::Server;
 use crate::support::store::TestStore;
@@ -761,13 +762,30 @@ fn a_job_that_needs_another_to_have_succeeded() {
     host.call(dump).run().code(0);
     host.call(copy).run().code(0);
     assert_eq!(host.calls(), "dump.sh \ndump.sh \ncopy.sh \n");
+}
 
-    // A recent success does not cover up a later failure.
+#[test]
+fn a_dump_that_was_made_up_last_evening_does_not_hide_tonights_failure() {
+    let lines = recipe("A job that needs another")[0].replace("/opt/", "");
+    let commands: Vec<_> = lines.lines().map(cron_command).collect();
+    let [dump, copy] = &commands[..] else {
+        panic!("two lines are expected");
+    };
+    let (host, clock) = (Host::new(&["dump.sh", "copy.sh"]), FalseClock::new());
+    let run_at = |time: &str, command: &str| {
+        let moment: jiff::Timestamp = time.parse().expect("a time");
+        clock.set_to(moment.as_second());
+        let call = host.call(command).env("TZ", "UTC");
+        clock.on_the_host_of(call).run()
+    };
+
+    let by_hand = dump.replace(" --key ", " --trigger manual --key ");
+    run_at("2021-01-07T20:00:00Z", &by_hand).code(0);
     host.program("dump.sh", "exit 1");
-    let again = |line: &str| line.replacen(" --key ", " --trigger manual --key ", 1);
-    host.store.age_schedules(86_400);
-    host.call(&again(dump)).run().code(1);
-    host.call(&again(copy)).run().code(2);
+    run_at("2021-01-08T02:00:01Z", dump).code(1);
+
+    run_at("2021-01-08T03:00:01Z", copy).code(2);
+    assert_eq!(host.calls(), "dump.sh \ndump.sh \n");
 }
 
 #[test]
