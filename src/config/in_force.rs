@@ -72,7 +72,7 @@ fn default_ttl_row(derived: Option<Ttl>) -> EffectiveSetting {
     }
 
     let longest = format_in_days(Ttl::default_within([]).get());
-    let from = format!("{DEFAULT}; up to {longest} with --every, --once or nesting");
+    let from = format!("{DEFAULT}; up to {longest} with --every");
     setting_row("ttl", format_in_days(Ttl::DEFAULT), &from)
 }
 
