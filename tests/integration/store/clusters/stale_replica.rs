@@ -71,7 +71,7 @@ impl Host<'_> {
         self.assert_prints("metrics", 0, &self.name);
         self.assert_prints("history --failed", 0, &self.name);
         self.assert_prints("alert --name $KEY", 0, &self.name);
-        self.assert_prints("status --check $KEY", 0, "FAILING");
+        self.assert_prints("status --check $KEY", 2, "FAILING");
         self.dblock("resolve $KEY --reason done").code(0);
         self.dblock("retire $KEY").code(0);
         let entry = "0 2 * * * dblock run --every '0 2 * * *' --key $KEY -- true";
