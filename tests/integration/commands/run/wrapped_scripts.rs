@@ -239,7 +239,8 @@ impl Generator {
 
     fn pipeline(&mut self, depth: u32, on_failure: OnFailure) -> String {
         match self.random.u8(..12) {
-            0 => format!("{} | head -1", self.stub(OnFailure::Ignore)),
+            // If head wrote to a reader that has ended, its SIGPIPE would be a matter of chance.
+            0 => format!("{} | head -1 >>heads", self.stub(OnFailure::Ignore)),
             1..5 => {
                 let writer = self.command(depth, on_failure.hidden());
                 let pipe = self.pick(&[" | ", "|"]);
