@@ -66,27 +66,19 @@ impl Observer {
 
 /// Returns a sentence for `--verbose` about each part of the job's script that is not observed.
 pub(super) fn describe_blind_spots(spec: &RunSpec, period: Duration) -> Vec<String> {
-    const CONSEQUENCE: &str = "only its own exit status counts";
-
-    let has_steps = |(_, plan): (_, Option<Observation>)| plan.is_some();
-    if !waits_for_leftovers(spec) && analyse(spec, period, Observation::plan).is_some_and(has_steps)
+    let explain = |script: &str, reason: &str| {
+        format!("cannot observe {script}, because {reason}; only its own exit status counts")
+    };
+    if !waits_for_leftovers(spec)
+        && let Some((_, Some(_))) = analyse(spec, period, Observation::plan)
     {
-        let reason = "--leftovers is not 'wait'";
-        return vec![format!(
-            "cannot observe the script, because {reason}; {CONSEQUENCE}"
-        )];
+        return vec![explain("the script", "--leftovers is not 'wait'")];
     }
 
     let (_, spots) = analyse(spec, period, verdict::find_blind_spots).unwrap_or_default();
     let describe = |spot| match spot {
-        BlindSpot::Script(obstacle) => {
-            let reason = obstacle.reason();
-            format!("cannot observe the script, because {reason}; {CONSEQUENCE}")
-        }
-        BlindSpot::InnerScript(obstacle) => {
-            let reason = obstacle.reason();
-            format!("cannot observe a nested script, because {reason}; {CONSEQUENCE}")
-        }
+        BlindSpot::Script(obstacle) => explain("the script", obstacle.reason()),
+        BlindSpot::InnerScript(obstacle) => explain("a nested script", obstacle.reason()),
         BlindSpot::AfterSetPlusE => "not observing the script's steps after 'set +e'".to_owned(),
     };
     spots.into_iter().map(describe).collect()

@@ -377,3 +377,26 @@ fn other_runs_and_uncertain_scripts_are_left_alone() {
         host.run(options, "bash", script).code(0).quiet();
     }
 }
+
+#[test]
+fn verbose_says_why_a_script_is_not_observed_without_quoting_it() {
+    let host = Host::new();
+    let script = "tulip() { bad; }\ntulip | cat";
+    let lines_on_observing = |options: &str, script: &str| {
+        let output = host.run(&format!("-v {options}"), "sh", script);
+        let lines = output.stderr_text().lines();
+        Vec::from_iter(lines.filter(|it| it.contains("observ")).map(str::to_owned))
+    };
+
+    for options in [NIGHTLY, "--once"] {
+        let expected = "dblock: cannot observe the script, because it defines a function; \
+                        only its own exit status counts";
+        assert_eq!(lines_on_observing(options, script), [expected]);
+    }
+    let killing = lines_on_observing(&format!("{NIGHTLY} --leftovers kill"), "dump | cat");
+    assert!(killing.concat().contains("--leftovers"), "{killing:?}");
+
+    // A plain run is never observed, and this other script is.
+    assert!(lines_on_observing("", script).is_empty());
+    assert!(lines_on_observing(NIGHTLY, "dump\ndump | cat").is_empty());
+}
