@@ -86,6 +86,9 @@ pub(crate) enum HistoryKeep {
 }
 
 impl HistoryKeep {
+    /// Two years, so that last year's runs of a monthly job are all there when somebody asks.
+    const DEFAULT: Duration = Duration::from_secs(731 * 86_400);
+
     pub(crate) fn parse(text: &str) -> Result<Self, Problem> {
         let keep = parse_retention(text)?;
         Ok(if is_ambiguous_retention(text) {
@@ -97,11 +100,10 @@ impl HistoryKeep {
         })
     }
 
-    /// Returns the age at which runs delete entries. The default is long because a host
-    /// cannot know the `--keep` of a `dblock gc` on another host.
+    /// Returns the age at which runs delete entries.
     pub(crate) fn max_age_for_runs(&self) -> Duration {
         match self {
-            Self::Unset => Duration::from_secs(731 * 86_400),
+            Self::Unset => Self::DEFAULT,
             Self::For(keep) => *keep,
             Self::Doubtful(_) | Self::Ambiguous => FOREVER,
         }
@@ -110,7 +112,7 @@ impl HistoryKeep {
     /// Returns the age at which `dblock gc` deletes entries.
     pub(crate) fn max_age_for_gc(&self) -> Duration {
         match self {
-            Self::Unset => Duration::from_secs(90 * 86_400),
+            Self::Unset => Self::DEFAULT,
             Self::For(keep) | Self::Doubtful(keep) => *keep,
             Self::Ambiguous => FOREVER,
         }

@@ -143,7 +143,7 @@ impl KeyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct GcArgs {
-    /// How long to keep the history, such as 30d or forever; default: history-keep, or 90d
+    /// How long to keep the history, such as 30d or forever; default: history-keep, or two years
     #[arg(long, value_name = "D", value_parser = HistoryKeep::parse)]
     pub(crate) keep: Option<HistoryKeep>,
     #[command(flatten)]

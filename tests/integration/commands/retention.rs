@@ -224,6 +224,14 @@ fn existing_store_is_trimmed_only_on_request(store: &TestStore) {
 }
 
 #[test]
+fn gc_keeps_two_years_by_default() {
+    let store = TestStore::embedded();
+    fill(&store, [732, 730, 91].map(|days| ("k", 0, days * DAY)));
+    store.dblock().arg("gc").run().code(0).quiet();
+    assert_eq!(left(&store), ["2", "3"]);
+}
+
+#[test]
 fn gc_reads_a_bare_number_as_seconds_and_advises_only_on_request() {
     let store = TestStore::embedded();
     fill(&store, [("k", 0, DAY), ("k", 0, 3_600_000), ("k", 0, 0)]);

@@ -360,7 +360,7 @@ fn shows_effective_settings_with_origins_and_without_secrets() {
     assert_eq!(line("password"), format!("*** {}: url", from(1)));
     assert_eq!(line("ssl-mode"), format!("required {}", from(2)));
     assert_eq!(line("ttl"), format!("7 {}", from(4)));
-    assert_eq!(line("history-keep"), "90d default");
+    assert_eq!(line("history-keep"), "731d default");
     let certificate = line("ssl-cert");
     assert!(certificate.ends_with("my.cnf, line 3"), "{certificate}");
     let over = show(&["--ssl-mode", "VERIFY_IDENTITY"]).run().code(0);

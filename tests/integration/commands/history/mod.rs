@@ -15,7 +15,7 @@ use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_one_store, on_sql_stores, wait};
 
 /// An age at which `gc` deletes entries.
-const OLD_MS: u64 = 91 * 86_400_000;
+const OLD_MS: u64 = 732 * 86_400_000;
 
 on_sql_stores!(
     every_outcome_is_recorded,
