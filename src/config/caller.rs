@@ -6,6 +6,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use nix::unistd::{Uid, User};
+
 use super::environment::{secret_values, variable};
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::lease_file::LeaseReading;
@@ -32,7 +34,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
     .fitted());
 
     let uid = nix::unistd::geteuid();
-    let user = match nix::unistd::User::from_uid(uid) {
+    let user = match User::from_uid(uid) {
         Ok(Some(user)) => user.name,
         _ => uid.to_string(),
     };
@@ -46,6 +48,32 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         note: note.or_else(|| ci_build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
+}
+
+impl Claimant {
+    /// Replaces the user with the person at the keyboard: whoever has run sudo, or else whoever has logged in.
+    pub(crate) fn attributed_to_person(self) -> Self {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|_| self.clone());
+
+        let user = sudo_user().or_else(login_name).unwrap_or(self.user);
+        Self { user, ..self }.fitted()
+    }
+}
+
+/// After `sudo -i` and then `sudo -u jobs`, the variable has `root`, which says less than the login.
+fn sudo_user() -> Option<String> {
+    let name = variable("SUDO_USER")?.to_string_lossy().into_owned();
+    Some(name).filter(|name| name != "root")
+}
+
+/// Returns the name of the login uid, which su and sudo leave unchanged: see pam_loginuid(8).
+fn login_name() -> Option<String> {
+    let text = std::fs::read_to_string("/proc/self/loginuid").ok()?;
+    // The highest number stands for a process without a login.
+    let uid = text.trim().parse().ok().filter(|uid| *uid != u32::MAX)?;
+    let user = User::from_uid(Uid::from_raw(uid)).ok()??;
+    Some(user.name)
 }
 
 /// Returns the page of the CI build that these variables describe.

@@ -161,7 +161,7 @@ impl Past {
             last: last.cloned().map(Box::new),
             directory: context.and_then(working_directory),
             details,
-            due: context.and_then(due_time),
+            due: context.and_then(RunContext::due_time),
             resolution: resolution.cloned().map(Box::new),
             success: successes.last().and_then(Success::from_entry),
             usual: median_duration(successes.iter().filter(|run| !was_stopped(run, contexts))),
@@ -222,9 +222,4 @@ fn median_duration<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration
 fn working_directory(context: &RunContext) -> Option<String> {
     let in_details = || context.details.cron.as_ref()?.directory.clone();
     context.directory.clone().or_else(in_details)
-}
-
-fn due_time(context: &RunContext) -> Option<HostTime> {
-    let due: jiff::Timestamp = context.due.as_ref()?.parse().ok()?;
-    Some(HostTime::from_unix_millis(due.as_millisecond()))
 }

@@ -202,6 +202,9 @@ impl Entry {
     /// format: other words would turn past successes into failures.
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
 
+    /// The prefix of the note that names the person who started a run. It is a stored format.
+    pub(crate) const BY_HAND: &str = "by hand: ";
+
     /// The `reason` of the entry that `dblock retire` adds. It is a stored format.
     pub(crate) const RETIRED: &str = "retired";
 
@@ -277,6 +280,12 @@ impl Entry {
     /// Returns whether the entry records an operator's command instead of a lease.
     pub(crate) fn is_by_operator(&self) -> bool {
         self.kind == Kind::Block || self.is_retirement() || self.resolution_reason().is_some()
+    }
+
+    /// Returns the note that names the person who started this run, if it has one.
+    pub(crate) fn by_hand_note(&self) -> Option<&str> {
+        let note = self.claimant.note.as_deref()?;
+        (self.kind == Kind::Run && note.starts_with(Self::BY_HAND)).then_some(note)
     }
 
     pub(crate) fn is_retirement(&self) -> bool {

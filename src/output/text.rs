@@ -80,6 +80,11 @@ pub(crate) fn format_full_time(at: Option<impl AnyTime>) -> String {
     format_with_pattern(at, "%Y-%m-%d %H:%M:%S %Z")
 }
 
+/// Formats a time to the minute, with its date even if that is today.
+pub(crate) fn format_date_and_time(at: impl AnyTime) -> String {
+    format_with_pattern(Some(at), "%Y-%m-%d %H:%M %Z")
+}
+
 /// Formats a time to the second, with its weekday and without its zone.
 pub(crate) fn format_with_weekday(at: impl AnyTime) -> String {
     format_with_pattern(Some(at), "%a %Y-%m-%d %H:%M:%S")

@@ -3,6 +3,7 @@
 mod put_off;
 mod wait;
 
+use std::ffi::OsString;
 use std::slice;
 use std::time::Duration;
 
@@ -34,6 +35,17 @@ use crate::store::StoreError;
 /// and neither has any block of version 0.2.11 or older.
 const PATTERN_COMMAND: [&str; 3] = ["dblock", "block", "--match"];
 
+/// Describes who blocks or unblocks. Without a terminal that is a script, such as a deployment, which
+/// only inherits the name of whoever started its service.
+fn operator(command: &[OsString], reason: Option<String>) -> Claimant {
+    let claimant = config::claimant(command, reason);
+    if output::is_interactive() {
+        claimant.attributed_to_person()
+    } else {
+        claimant
+    }
+}
+
 pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> Result<Exit, Error> {
     if !args.patterns.is_empty() {
         return block_all(session, &KeyPatterns::new(&args.patterns), &args.rest);
@@ -43,7 +55,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     let args = &args.rest.block;
     let key = required_key(&args.key)?;
     let console = session.console;
-    let claimant = config::claimant(&[], args.reason.clone());
+    let claimant = operator(&[], args.reason.clone());
     block_keys(&mut session, slice::from_ref(key), args.length, &claimant)?;
 
     // The block is already in place, so an error in building the message must not fail the command.
@@ -154,7 +166,7 @@ fn block_all(
         .iter()
         .map(|&key| key.clone())
         .partition(|key| has_longer_block(overview.rows_of(key), args.length));
-    let claimant = config::claimant(&PATTERN_COMMAND.map(Into::into), args.reason.clone());
+    let claimant = operator(&PATTERN_COMMAND.map(Into::into), args.reason.clone());
     for_each_batch(&mut session, &blocked, "blocked", |session, keys| {
         block_keys(session, keys, args.length, &claimant)
     })?;
@@ -304,7 +316,7 @@ fn unblock_keys(session: &mut Session, keys: &[Key]) -> Result<bool, Error> {
         return Ok(false);
     }
 
-    let by = config::claimant(&[], None);
+    let by = operator(&[], None);
     record_change(session, &unblocked, &by, "unblocked");
     Ok(true)
 }

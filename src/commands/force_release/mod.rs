@@ -66,7 +66,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         }
     }
 
-    let by = user_at_host(&config::claimant(&[], None));
+    let by = user_at_host(&config::claimant(&[], None).attributed_to_person());
     let reason = args.reason.clone();
     let eviction = Eviction {
         session,

@@ -335,6 +335,7 @@ fn claim_from(args: &RunOptions, ttl: Ttl, kill_after: Duration) -> Claim {
         .durable_if(condition.is_some() || args.at_most_once)
         .shared_if(args.shared)
         .service_if(args.service);
+    claim.note = claim.note.or_else(|| note_of_run_by_hand(args));
     claim.ttl = ttl;
     claim.may_shorten_ttl = args.has_derived_ttl;
     claim.time_limit = args.timeout.map(|timeout| TimeLimit {
@@ -342,6 +343,26 @@ fn claim_from(args: &RunOptions, ttl: Ttl, kill_after: Duration) -> Claim {
         is_own: !args.has_default_timeout,
     });
     claim
+}
+
+/// Returns the note that names the person behind a run. A terminal alone says nothing about a scheduled
+/// job or a service, because `docker exec -t` gives one to cron too.
+fn note_of_run_by_hand(args: &RunOptions) -> Option<String> {
+    let is_forced = args.trigger == Some(TriggerArg::Manual);
+    let is_plain_run = args.every.is_none() && !args.service;
+    let is_by_hand = is_forced || (is_plain_run && output::is_interactive());
+    if !is_by_hand {
+        return None;
+    }
+
+    let caller = config::claimant(&[], None);
+    let person = caller.clone().attributed_to_person().user;
+    let is_news = is_forced || person != caller.user;
+    // In CI, the URL of the build is already the run's note.
+    if caller.note.is_some() || !is_news {
+        return None;
+    }
+    Some(format!("{}{person}", Entry::BY_HAND))
 }
 
 fn plan_from(args: &RunOptions, ttl: Ttl) -> RunPlan {

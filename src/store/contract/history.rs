@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::error::Result;
 use crate::lock::{Ending, Ends, Entry, Key};
 use crate::records::RunDetails;
+use crate::system::moment::HostTime;
 
 /// Whether runs delete old history.
 #[derive(Clone, Copy, Debug, Default)]
@@ -179,4 +180,11 @@ pub struct RunContext {
     /// The working directory, which a command to repeat the run needs.
     pub(crate) directory: Option<String>,
     pub(crate) details: RunDetails,
+}
+
+impl RunContext {
+    pub(crate) fn due_time(&self) -> Option<HostTime> {
+        let due: jiff::Timestamp = self.due.as_ref()?.parse().ok()?;
+        Some(HostTime::from_unix_millis(due.as_millisecond()))
+    }
 }

@@ -7,7 +7,10 @@ use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone, max_width, quote_output_line, width, wrapped};
 use crate::output::sentences::{note_suffix, user_at_host};
 use crate::output::table::{KEEP_WHOLE, column, table};
-use crate::output::text::{format_duration, format_full_time, format_time, sanitize};
+use crate::output::text::{
+    format_date_and_time, format_duration, format_full_time, format_time, sanitize,
+};
+use crate::store::RunContext;
 use crate::system::clock;
 use crate::system::moment::HostTime;
 use crate::views::endings::{outcome_label, reason_without_key, restart_remark, stop_remark};
@@ -146,7 +149,11 @@ impl HistoryTable {
         for (entry, line) in entries.iter().zip(lines) {
             text += line;
             if self.screen.is_some() {
-                for event in event_remarks(entry, details).chain(operator_and_reason(entry)) {
+                let remarks = person_and_due_time(entry, details)
+                    .into_iter()
+                    .chain(event_remarks(entry, details))
+                    .chain(operator_and_reason(entry));
+                for event in remarks {
                     let parts =
                         wrapped(&sanitize(&format!("  {event}")), max_width(self.screen), 2);
                     text += &(parts.join("\n") + "\n");
@@ -164,8 +171,11 @@ impl HistoryTable {
         // A script expects one line for each entry, so its events go into the last column. A narrow
         // screen has no such column, so a terminal shows them below the row.
         if self.screen.is_none() {
+            // A reason takes the place of any other note, but must not hide who started the run.
+            let person = entry.by_hand_note().filter(|_| entry.reason.is_some());
             let notes = reason_or_note(entry)
                 .into_iter()
+                .chain(person.map(str::to_owned))
                 .chain(event_remarks(entry, details));
             cells[Self::NOTE_COLUMN] = notes.collect::<Vec<_>>().join("; ");
         }
@@ -193,6 +203,16 @@ impl HistoryTable {
     pub(crate) fn closing_text(self) -> &'static str {
         if self.begun { "" } else { "no history found\n" }
     }
+}
+
+/// Says who started a run by hand, and for which due time.
+fn person_and_due_time(entry: &Entry, details: &Details) -> Option<String> {
+    let note = entry.by_hand_note()?;
+    let context = details.contexts.get(&entry.grant);
+    Some(match context.and_then(RunContext::due_time) {
+        Some(due) => format!("{note}, for the run due at {}", format_date_and_time(due)),
+        None => note.to_owned(),
+    })
 }
 
 /// Says who has given a command, and why. A narrow screen has no room for that in the row.

@@ -2,6 +2,7 @@
 
 mod gc;
 mod monitoring;
+mod people;
 
 use std::fs;
 
