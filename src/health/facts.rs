@@ -237,13 +237,21 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the host of a run with `--at-most-once` whose due time has had no success.
-    pub(crate) fn host_of_at_most_once_run(&self) -> Option<&str> {
+    pub(crate) fn host_of_at_most_once_run(&self) -> Option<String> {
         self.schedule?.job.host_of_at_most_once_run()
     }
 
-    /// Returns whether a recent run of the job had `--at-most-once`.
-    pub(super) fn uses_at_most_once(&self) -> bool {
+    /// Returns whether the job has `--at-most-once`, or its last run had it.
+    pub(super) fn is_at_most_once(&self) -> bool {
         self.past.details.has_at_most_once()
+            || self
+                .schedule
+                .is_some_and(|state| state.job.is_at_most_once())
+    }
+
+    /// Like [`Self::is_at_most_once`], but any recent run counts.
+    pub(super) fn uses_at_most_once(&self) -> bool {
+        self.is_at_most_once()
             || self
                 .schedule
                 .is_some_and(|state| !state.job.records.at_most_once_runs().is_empty())

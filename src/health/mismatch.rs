@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::lock::{Holder, Key, millis};
 use crate::masking::shown_command;
+use crate::output::sentences::advice_on_second_run;
 use crate::output::text::{format_duration, format_time_with_zone};
 use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;
@@ -173,9 +174,9 @@ pub(crate) fn dropped_start_warning(
         served = format!("it was due at {due_at}, and {served}");
     }
 
+    let advice = advice_on_second_run(start);
     Some(format!(
-        "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \
-         {problem}; do now: {step}"
+        "\"{key}\" did not run here: {served}; {advice}. MISMATCH: {problem}; do now: {step}"
     ))
 }
 

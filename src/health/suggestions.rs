@@ -80,7 +80,7 @@ fn advice_on_variables(facts: Facts<'_>) -> Option<String> {
 /// Returns what to do before running a job with no recorded start, if anything.
 fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
     // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
-    if !facts.past.details.has_at_most_once() {
+    if !facts.is_at_most_once() {
         return None;
     }
     let advice =
@@ -162,10 +162,16 @@ fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Opt
         }
         _ => None,
     };
+
+    // The job may have got the option since its last run.
+    let mut details = facts.past.details.clone();
+    if facts.is_at_most_once() {
+        details.add_at_most_once();
+    }
     let line = RunLine {
         job: &job,
         directory,
-        details: &facts.past.details,
+        details: &details,
         schedule,
         may_start_twice,
     };

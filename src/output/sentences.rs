@@ -39,9 +39,10 @@ pub(crate) fn explain_skip(
                     format_time_from_now(*skipped_for)
                 ),
             };
+            let advice = advice_on_second_run(start);
             problem!(
                 "\"{key}\" was already done by {host} at {ended}, and is due again at {next}",
-                "leave out --every to run it now"
+                "{advice}"
             )
         }
         SkipReason::Running => explain_busy(key, holders).into(),
@@ -72,11 +73,21 @@ pub(crate) fn explain_skip(
             problem!("this run was skipped because \"{key}\" was retired while it was waiting")
         }
         SkipReason::Resolved { by } => {
+            let advice = advice_on_second_run(start);
             problem!(
                 "this run was skipped because {by} marked \"{key}\" as resolved",
-                "leave out --every to run it now"
+                "{advice}"
             )
         }
+    }
+}
+
+/// Says how to run a job whose due time has been dealt with, unless a second run could do harm.
+pub(crate) fn advice_on_second_run(start: &ScheduledStart) -> &'static str {
+    if start.is_for_at_most_once_job() {
+        "the job has --at-most-once, so it must not run again for this due time"
+    } else {
+        "leave out --every to run it now"
     }
 }
 

@@ -27,6 +27,10 @@ const RECIPIENTS_MAX: usize = 12;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Repeats {
+    /// Whether a declaration or a scheduler's invocation has had `--at-most-once` since the job was last
+    /// retired. Version 0.4.0 drops it.
+    #[serde(rename = "at_most_once", skip_serializing_if = "is_default")]
+    pub(super) is_at_most_once: bool,
     /// The last runs with `--at-most-once`, each written before its job begins.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) begun: Vec<BegunRun>,

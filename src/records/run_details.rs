@@ -60,6 +60,13 @@ impl RunDetails {
         self.options.iter().any(|option| option == AT_MOST_ONCE)
     }
 
+    /// Adds the option to a run that has it from its job, and not from its own line.
+    pub(crate) fn add_at_most_once(&mut self) {
+        if !self.has_at_most_once() {
+            self.options.push(AT_MOST_ONCE.to_owned());
+        }
+    }
+
     pub(crate) fn options_without_at_most_once(&self) -> Vec<String> {
         self.options
             .iter()

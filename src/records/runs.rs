@@ -193,6 +193,16 @@ impl JobRecords {
         })
     }
 
+    /// Returns whether `--at-most-once` is stored with the job.
+    pub(crate) fn has_at_most_once(&self) -> bool {
+        self.repeats.is_at_most_once
+    }
+
+    /// Stores `--at-most-once` with the job, until it is retired.
+    pub(crate) fn store_at_most_once(&mut self) {
+        self.repeats.is_at_most_once = true;
+    }
+
     /// Returns the last runs with `--at-most-once`, the oldest first.
     pub(crate) fn at_most_once_runs(&self) -> &[BegunRun] {
         &self.repeats.begun
@@ -224,9 +234,9 @@ impl JobRecords {
         }
     }
 
-    /// Records whether the last scheduled run was started with `--tries` or `--at-most-once`.
-    pub(crate) fn set_has_try_limit(&mut self, is_limited: bool) {
-        self.repeats.is_limited = is_limited;
+    /// Records that the last scheduled run had a limit on its tries. Records from before 0.3.0 may lack that.
+    pub(crate) fn set_has_try_limit(&mut self) {
+        self.repeats.is_limited = true;
     }
 
     /// Records that a run begins, so that the run is known even if it takes its host down.
@@ -351,13 +361,7 @@ impl JobRecords {
     }
 
     /// Records that `host` takes over from an interrupted run. A `Restart` by a person is never notified.
-    pub(crate) fn add_restart(
-        &mut self,
-        run: &Run,
-        host: &str,
-        is_manual: bool,
-        limits_starts: bool,
-    ) {
+    pub(crate) fn add_restart(&mut self, run: &Run, host: &str, is_manual: bool) {
         let mut restarts = self.restarts();
         // A person's restart causes no warning, and must not replace one that does.
         if is_manual
@@ -373,7 +377,7 @@ impl JobRecords {
             due: run.due,
             from: Some(run.job.host.clone()),
             to: Some(host.to_owned()),
-            is_limited: !is_manual && (self.repeats.is_limited || limits_starts),
+            is_limited: !is_manual,
             notified: Vec::new(),
         });
         restarts.sort_by_key(|restart| restart.due);

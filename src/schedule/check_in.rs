@@ -69,6 +69,12 @@ impl CheckIn {
             state.job.records.expect_new_times_after(now.store_time());
         }
 
+        // A person may be trying the option out, so only a scheduler stores it.
+        let is_by_scheduler = !self.start.trigger.is_manual();
+        if self.start.policy.at_most_once && is_by_scheduler && is_arriving_or_running {
+            state.job.records.store_at_most_once();
+        }
+
         if let Some(records) = state.records_after_abandoned_run(self.stage, &answer) {
             records.write_schedule(row, rows);
         }
@@ -196,16 +202,14 @@ impl ScheduledJob {
     /// run's host in `start.admission.restart_of`.
     pub(super) fn begin_run(&mut self, start: &mut ScheduledStart, token: Token) {
         let is_manual = start.trigger.is_manual();
-        let limits_starts = start.policy.limits_runs();
 
         if let Some(run) = self.interrupted_run_for(start, &[]) {
-            self.records
-                .add_restart(&run, start.host(), is_manual, limits_starts);
+            self.records.add_restart(&run, start.host(), is_manual);
             start.admission.restart_of = Some(run.job.host);
         }
 
         if !is_manual {
-            self.records.set_has_try_limit(limits_starts);
+            self.records.set_has_try_limit();
             self.records.set_wait_limit(start.policy.latest_start);
             match &start.policy.host_order {
                 HostOrder::None => self.records.set_no_order_of_hosts(),
@@ -213,7 +217,7 @@ impl ScheduledJob {
             }
         }
 
-        if start.policy.at_most_once {
+        if start.obeys_at_most_once() {
             let run = BegunRun {
                 stamp: start.stamp(),
                 start: start.identity.id,

@@ -12,7 +12,7 @@ use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Key, Now};
 use crate::records::{Moves, Resolution, ScheduleRow};
-use crate::system::moment::StoreTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// A crontab on one host.
 pub(crate) struct Declarer {
@@ -42,9 +42,24 @@ pub(crate) struct DeclaredJob {
     pub latest_start: Option<Duration>,
     /// The id of the command, unless only the shell can tell what that will be.
     pub command: Option<u32>,
+    /// Whether the entry has `--at-most-once`, on its line or from the settings.
+    pub at_most_once: bool,
+}
+
+/// What a person has to know after declaring a job that has `--at-most-once`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum DeclarationNotice {
+    /// The option applies to an entry that lacks it.
+    OptionStillApplies,
+    /// The job has new times, which may repeat or lose a period. Only a person can tell.
+    Moved { last: HostTime, next: HostTime },
 }
 
 impl DeclaredJob {
+    fn has_calendar(&self) -> bool {
+        matches!(self.every, Every::Calendar(_))
+    }
+
     fn calendars(&self) -> impl Iterator<Item = &Calendar> {
         let own = match &self.every {
             Every::Calendar(calendar) => Some(calendar),
@@ -130,13 +145,17 @@ pub(crate) fn declare(
     entries: &[DeclaredJob],
     declarer: &Declarer,
     now: Now,
-) {
+) -> Vec<DeclarationNotice> {
     let stored = ScheduleState::from_rows(rows, now);
     for entry in entries {
         declare_entry(rows, key, entry, declarer, now);
     }
 
+    let mut has_new_times = false;
     if let Some(stored) = stored {
+        has_new_times = entries
+            .iter()
+            .all(|entry| entry.replacement_schedule(&stored.job).is_some());
         let lines: Vec<_> = entries
             .iter()
             .filter_map(|entry| entry.calendars().next())
@@ -151,6 +170,52 @@ pub(crate) fn declare(
         }
         moves.declare(lines, recent_lines(&stored.job), now.store_time());
         moves.write(rows, now);
+    }
+
+    match ScheduleState::from_rows(rows, now) {
+        Some(state) if state.job.is_at_most_once() => notices(&state.job, entries, has_new_times),
+        _ => Vec::new(),
+    }
+}
+
+fn notices(
+    job: &ScheduledJob,
+    entries: &[DeclaredJob],
+    has_new_times: bool,
+) -> Vec<DeclarationNotice> {
+    let mut notices = Vec::new();
+    if entries
+        .iter()
+        .any(|entry| entry.has_calendar() && !entry.at_most_once)
+    {
+        notices.push(DeclarationNotice::OptionStillApplies);
+    }
+    if has_new_times && let Some(last) = last_started_due_time(job) {
+        let next = next_due_time_with_own_run(job);
+        notices.push(DeclarationNotice::Moved { last, next });
+    }
+    notices
+}
+
+/// Returns the latest due time for which the job is known to have started.
+fn last_started_due_time(job: &ScheduledJob) -> Option<HostTime> {
+    let records = &job.records;
+    let last_run = records.last_run().filter(|run| run.had_job);
+    let begun = records.at_most_once_runs().iter().map(|run| run.stamp.at);
+    let succeeded = records.due_times_of_last_success().into_iter().flatten();
+    begun
+        .chain(succeeded)
+        .chain(last_run.map(|run| run.due))
+        .max()
+}
+
+/// After a rollback, the next due time may share a run that has already taken place.
+fn next_due_time_with_own_run(job: &ScheduledJob) -> HostTime {
+    let due = job.next_future_due_time().taken_as_host_time();
+    let start = ScheduledStart::starting_at(job.every(), due);
+    match job.shared_run(&start) {
+        Some(_) => start.next,
+        None => due,
     }
 }
 
@@ -213,6 +278,9 @@ fn declare_entry(rows: &mut Rows, key: &Key, job: &DeclaredJob, declarer: &Decla
     if is_edit {
         records.record_schedule_edit(now.store_time());
     }
+    if job.at_most_once && job.has_calendar() {
+        records.store_at_most_once();
+    }
     records.set_grace(job.grace);
     records.set_wait_limit(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
@@ -266,6 +334,7 @@ mod tests {
             grace: None,
             latest_start: None,
             command: None,
+            at_most_once: false,
         }
     }
 

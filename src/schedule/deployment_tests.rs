@@ -52,6 +52,7 @@ impl Job {
             names_zone: false,
             grace,
             latest_start: None,
+            at_most_once: false,
         };
         let (name, declarer) = (
             fixtures::key_name(),

@@ -21,6 +21,8 @@
 //! A [`ScheduleState`] has all the records of a job. How they are stored is known only to `records/`.
 
 mod advice;
+#[cfg(test)]
+mod at_most_once_tests;
 mod check_in;
 mod check_out;
 mod coverage;
@@ -56,7 +58,7 @@ pub(crate) use decision::preference::{HostOrder, Preference, is_name_of};
 pub(crate) use decision::progress::{is_too_long, is_usual_duration, may_have_processes};
 pub(crate) use decision::skip_reason::SkipReason;
 pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};
-pub(crate) use declaration::{DeclaredJob, Declarer, declare};
+pub(crate) use declaration::{DeclarationNotice, DeclaredJob, Declarer, declare};
 pub(crate) use hosts::{
     FirstHost, HostFinding, HostTrouble, Sighting, forget_host, mark_notice_sent,
 };

@@ -23,11 +23,15 @@ fn daily_at(hour: u32) -> String {
 impl Invoices {
     /// Returns a job that has run at 06:00, and was then declared for another hour.
     fn moved_to(hour: u32) -> Self {
+        Self::moved_with_strict_hosts(hour, "a b c")
+    }
+
+    fn moved_with_strict_hosts(hour: u32, strict_hosts: &'static str) -> Self {
         let mut job = Self {
             key: TestKey::default(),
             runs: 0,
             day: 0,
-            strict_hosts: "a b c",
+            strict_hosts,
             status: 0,
         };
         job.declare(&[6], 23 * HOUR);
@@ -44,6 +48,7 @@ impl Invoices {
             grace: None,
             latest_start: None,
             command: None,
+            at_most_once: false,
         };
         self.declare_entries(&hours.iter().map(entry).collect::<Vec<_>>(), minute);
     }
@@ -119,9 +124,15 @@ fn one_of_the_two_lines_may_lack_the_option() {
 
 #[test]
 fn a_job_without_the_option_runs_at_both_times() {
+    let mut job = Invoices::moved_with_strict_hosts(9, "");
+    assert_eq!(job.next_day("6/b 9/a"), "6/b 9/a");
+}
+
+#[test]
+fn lines_that_inherit_the_option_share_one_run() {
     let mut job = Invoices::moved_to(9);
     job.strict_hosts = "";
-    assert_eq!(job.next_day("6/b 9/a"), "6/b 9/a");
+    assert_eq!(job.next_day("6/b 9/a"), "6/b");
 }
 
 #[test]
@@ -228,6 +239,7 @@ fn an_old_daily_line_costs_an_hourly_job_at_most_one_run() {
         grace: None,
         latest_start: None,
         command: None,
+        at_most_once: false,
     };
     job.declare_entries(&[hourly], 21 * HOUR);
     job.next_day("6/b");

@@ -103,10 +103,18 @@ impl ScheduleState {
 
         // A server that has missed the beginning of a run, or a resolution, has just recorded this
         // invocation's run. Its copy therefore looks as recent as the others.
-        if newest_allows_run && let Some(veto) = copies.iter().position(Self::forbids_run) {
-            return copies.into_iter().nth(veto);
+        let veto = copies.iter().position(Self::forbids_run);
+        let place = veto.filter(|_| newest_allows_run).unwrap_or(0);
+
+        // The chosen server may have missed the declaration that stored `--at-most-once`.
+        let has_at_most_once = copies
+            .iter()
+            .any(|copy| copy.job.records.has_at_most_once());
+        let mut chosen = copies.swap_remove(place);
+        if let Some(answer) = &mut chosen.answer {
+            answer.start.admission.job_has_at_most_once |= has_at_most_once;
         }
-        copies.into_iter().next()
+        Some(chosen)
     }
 
     fn skip_reason(&self) -> Option<&SkipReason> {

@@ -1,6 +1,9 @@
 //! Declares the jobs of a crontab to the store, and compares them with the jobs already stored.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::sync::mpsc;
 
 use anyhow::Error;
 use jiff::tz::TimeZone;
@@ -12,8 +15,9 @@ use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
 use crate::lock::rules::Rows;
 use crate::output::command_for_key;
+use crate::output::text::format_date_and_time;
 use crate::records::JobIdentity;
-use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
+use crate::schedule::{self, DeclarationNotice, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
 
 /// Returns the identity under which jobs are declared: this host, and the crontab's `--prefix` and name.
@@ -44,31 +48,70 @@ fn stored_job(schedule: &ScheduleState, declarer: &Declarer) -> StoredJob {
     }
 }
 
+/// Declares the jobs. Returns what to tell the user about those with `--at-most-once`.
 pub(super) fn declare<'a>(
     session: &mut Session,
     jobs: impl IntoIterator<Item = &'a ExpectedJob<'a>>,
     declarer: &Declarer,
-) -> Result<(), Error> {
+) -> Result<Vec<String>, Error> {
     let zones = config::cron_zones();
     // Several entries may share a key. They are declared in order, so they belong to one batch.
     let mut jobs_by_key: BTreeMap<&Key, Vec<DeclaredJob>> = BTreeMap::new();
     for job in jobs {
-        let declared = declared_job(job, &zones);
+        let mut declared = declared_job(job, &zones);
+        declared.at_most_once |= has_at_most_once_in_settings(session, &job.key);
         jobs_by_key.entry(&job.key).or_default().push(declared);
     }
     if jobs_by_key.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
 
+    let (sender, notices) = mpsc::channel();
     let rule = |key: &Key, rows: &mut Rows, now| {
         if let Some(entries) = jobs_by_key.get(key) {
-            schedule::declare(rows, key, entries, declarer, now);
+            for notice in schedule::declare(rows, key, entries, declarer, now) {
+                sender.send((key.clone(), notice)).ok();
+            }
         }
     };
     let keys: Vec<Key> = jobs_by_key.keys().map(|&key| key.clone()).collect();
     for_each_batch(session, &keys, "declared", |session, keys| {
         session.write_and_confirm(|store, _| store.amend_all(keys, &rule))
-    })
+    })?;
+
+    // The rule runs for each attempt, and for each server of a quorum. The latest run counts.
+    let mut notices: Vec<_> = notices.try_iter().collect();
+    notices.sort_by_key(|(key, notice)| (key.clone(), Reverse(*notice)));
+    notices.dedup_by_key(|(key, notice)| (key.clone(), discriminant(notice)));
+    Ok(notices
+        .iter()
+        .map(|(key, notice)| describe_notice(key, *notice))
+        .collect())
+}
+
+/// A mistake in the defaults of `run` does not stop a declaration. Each run reports it.
+fn has_at_most_once_in_settings(session: &Session, key: &Key) -> bool {
+    session
+        .sources
+        .file()
+        .and_then(|file| config::turns_on(file, key, "at-most-once"))
+        .unwrap_or(false)
+}
+
+fn describe_notice(key: &Key, notice: DeclarationNotice) -> String {
+    match notice {
+        DeclarationNotice::OptionStillApplies => {
+            let retire = command_for_key("retire", key);
+            format!(
+                "--at-most-once still applies to \"{key}\", although this entry doesn't have it; \
+                 to turn it off, remove it on every host, run '{retire}', and declare the job again"
+            )
+        }
+        DeclarationNotice::Moved { last, next } => {
+            let [last, next] = [last, next].map(format_date_and_time);
+            format!("\"{key}\" has already run for {last}, and is next due at {next}")
+        }
+    }
 }
 
 /// The last of the `zones` is the host's own. Cron inherits this shell's `TZ` only in a container.
@@ -79,6 +122,7 @@ fn declared_job(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
         names_zone: false,
         grace: job.grace,
         latest_start: job.wait,
+        at_most_once: job.at_most_once,
         command: job
             .command
             .as_ref()

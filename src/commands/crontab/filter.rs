@@ -273,10 +273,11 @@ fn declare_jobs(
     let crontab_name = input.name(machine);
     let declarer = declare::crontab_identity(args.prefix.as_deref(), &crontab_name);
     let jobs_in_store = declare::stored_jobs(session, &declarer)?;
-    declare::declare(session, jobs, &declarer)?;
+    let notices = declare::declare(session, jobs, &declarer)?;
 
     let stored = StoredJobs::new(&jobs_in_store, jobs, declarer.crontab);
     let mut messages = vec![format!("jobs declared: {}", jobs.len())];
+    messages.extend(notices);
     if jobs.is_empty() && input.file.is_none() {
         messages.push(format!(
             "no job was declared; {}",

@@ -172,12 +172,12 @@ impl Stores<'_> {
         .ok()
     }
 
-    /// Declares the jobs and stores the new answers. Returns the number of jobs.
+    /// Declares the jobs and stores the new answers. Returns the messages for the user.
     pub(super) fn declare(
         &self,
         jobs: &[ExpectedJob<'_>],
         answers: Option<&Conversion>,
-    ) -> Result<usize, Error> {
+    ) -> Result<Vec<String>, Error> {
         let launches = group_by_launch(jobs, self.machine);
         // The other hosts also have to learn that no job gets a lock.
         if launches.is_empty() && answers.is_some() {
@@ -185,8 +185,9 @@ impl Stores<'_> {
         }
 
         let mut count = 0;
+        let mut messages = Vec::new();
         for (launch, indices) in launches {
-            run_as_cron(
+            let notices = run_as_cron(
                 launch,
                 &self.account(launch)?,
                 self.machine,
@@ -195,13 +196,17 @@ impl Stores<'_> {
                     // The inspection has printed the warnings about the settings.
                     fork::redirect_streams_to_null();
                     let own = indices.iter().map(|index| &jobs[*index]);
-                    declare::declare(session, own, &self.declarer)?;
-                    self.store_answers(session, answers)
+                    let notices = declare::declare(session, own, &self.declarer)?;
+                    self.store_answers(session, answers)?;
+                    Ok(notices)
                 },
             )?;
             count += indices.len();
+            messages.extend(notices);
         }
-        Ok(count)
+
+        messages.insert(0, format!("jobs declared: {count}"));
+        Ok(messages)
     }
 
     fn store_answers(

@@ -198,10 +198,12 @@ fn install_crontab(
 
     installer.dialogue.blank_line();
     if !args.undo {
-        let count = installer
+        let messages = installer
             .declare(&plan)
             .context("the jobs could not be declared in the store; run this command again")?;
-        installer.dialogue.say(&format!("jobs declared: {count}"));
+        for message in &messages {
+            installer.dialogue.say(message);
+        }
     }
     for remark in &plan.remarks {
         installer.dialogue.say(remark);

@@ -145,7 +145,7 @@ impl RunSpec {
         let calendar = start.and_then(ScheduledStart::calendar);
         let has_nameless_zone = calendar.is_some_and(|calendar| !calendar.has_named_zone());
 
-        RunDetails {
+        let mut details = RunDetails {
             stopped_by: None,
             restart_of: start.and_then(|start| start.admission.restart_of.clone()),
             options: self.rerun_options.clone(),
@@ -155,7 +155,11 @@ impl RunSpec {
                 None
             },
             cron: None,
+        };
+        if start.is_some_and(ScheduledStart::obeys_at_most_once) {
+            details.add_at_most_once();
         }
+        details
     }
 
     pub(super) fn is_scheduled(&self) -> bool {

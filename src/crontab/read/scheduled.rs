@@ -144,6 +144,8 @@ pub(crate) struct ExpectedJob<'a> {
     /// The `CRON_TZ` of its first line, and the `TZ`.
     pub cron_tz: Option<String>,
     pub tz: Option<String>,
+    /// Whether one of its lines has `--at-most-once`.
+    pub at_most_once: bool,
     pub keeps_output: bool,
     /// Whether its command sends both streams elsewhere, so that dblock sees no output.
     pub redirects_output: bool,
@@ -250,6 +252,9 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         command: literal_words(locked.command),
         tz: job.zone("TZ").map(str::to_owned),
         cron_tz: job.zone("CRON_TZ").map(str::to_owned),
+        at_most_once: lines
+            .iter()
+            .any(|line| line.locked.option("at-most-once").is_some()),
         keeps_output: locked.option("keep-output").is_some(),
         redirects_output: file_for_errors(&job.command[span_of(locked.command)]).is_some(),
         is_dispatcher: locked.value("leftovers") == Some("leave"),

@@ -127,6 +127,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     names_zone: false,
                     grace: None,
                     latest_start: None,
+                    at_most_once: false,
                 };
                 let crontab = Declarer::new("", "deploy", "web-2".into());
                 schedule::declare(&mut noted, &key, &[job], &crontab, now(ago(age)));

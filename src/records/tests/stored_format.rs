@@ -737,6 +737,16 @@ fn a_skipped_due_time_is_in_the_coverage_and_then_in_the_ledger() {
 }
 
 #[test]
+fn repeats_of_a_job_with_at_most_once() {
+    let repeats = Repeats {
+        is_at_most_once: true,
+        ..Repeats::default()
+    };
+    let json = r#"{"at_most_once":true}"#;
+    assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+}
+
+#[test]
 fn repeats_of_a_line_with_a_wait() {
     let repeats = Repeats {
         wait: Some(8000),

@@ -92,6 +92,8 @@ pub(in crate::schedule) fn decide(
         job.records.set_wrong_clock(wrong_clock);
         start = clock.adjust(start);
     }
+    // Once it is known, it counts even on a server of a quorum that lacks it.
+    start.admission.job_has_at_most_once |= job.records.has_at_most_once();
     start.admission.last_due = job.last_success_before(&start);
     start
         .admission

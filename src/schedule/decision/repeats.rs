@@ -9,7 +9,29 @@ use crate::records::{RecordedRunState, Run};
 
 const UNKNOWN_HOST: &str = "another host";
 
+impl ScheduledStart {
+    /// Returns whether `--at-most-once` applies, from the invocation's own options or from its job.
+    pub(crate) fn obeys_at_most_once(&self) -> bool {
+        self.policy.at_most_once || self.inherits_at_most_once()
+    }
+
+    /// An interval inherits nothing, because its due times differ from host to host.
+    pub(super) fn inherits_at_most_once(&self) -> bool {
+        self.admission.job_has_at_most_once && !self.policy.at_most_once && !self.is_interval()
+    }
+
+    /// Returns whether the job has `--at-most-once`, even if this invocation is exempt from it.
+    pub(crate) fn is_for_at_most_once_job(&self) -> bool {
+        self.policy.at_most_once || self.admission.job_has_at_most_once
+    }
+}
+
 impl ScheduledJob {
+    /// Returns whether an invocation with the stored times would inherit `--at-most-once`.
+    pub(crate) fn is_at_most_once(&self) -> bool {
+        self.records.has_at_most_once() && self.calendar.is_some()
+    }
+
     /// Returns the last run if it was interrupted: its job began, has no result, and is not
     /// running. `holders` must come from the same read as the records. An invocation that holds the
     /// lock can pass none.
@@ -78,7 +100,7 @@ impl ScheduledJob {
     }
 
     /// Returns the host on which another invocation has begun the job for this due time, if either
-    /// of the two has `--at-most-once`. A deployment may have left one host without the option.
+    /// of the two obeys `--at-most-once`.
     pub(in crate::schedule) fn host_of_run_not_to_repeat(
         &self,
         start: &ScheduledStart,
@@ -99,11 +121,11 @@ impl ScheduledJob {
         if self.records.was_begun_ahead_of_time(start.due_at) {
             return Some(UNKNOWN_HOST.to_owned());
         }
-        if !start.policy.at_most_once {
+        if !start.obeys_at_most_once() {
             return None;
         }
 
-        // The run may have come from a line without `--at-most-once`.
+        // The run may have begun before the job had `--at-most-once`.
         if let Some(run) = self.last_run_of_others(start)
             && run.had_job
         {
@@ -121,18 +143,31 @@ impl ScheduledJob {
         None
     }
 
-    /// Returns the host on which the job was started for the latest due time, if that was with
-    /// `--at-most-once` and the job has not succeeded.
-    pub(crate) fn host_of_at_most_once_run(&self) -> Option<&str> {
-        let run = self.records.at_most_once_runs().last()?;
-        let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
-        let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
-        let is_for_due_time = start.matches_stamp(run.stamp)
-            || (self.shared_run(&start).is_some() && self.shared_success(&start).is_none());
-        if !is_for_due_time || self.has_recorded_success(&start) {
+    /// Returns the host on which the job was started for the latest due time, if `--at-most-once`
+    /// forbids another start and the job has not succeeded.
+    pub(crate) fn host_of_at_most_once_run(&self) -> Option<String> {
+        let last_run = self.records.at_most_once_runs().last();
+        if last_run.is_none() && !self.is_at_most_once() {
             return None;
         }
-        Some(&run.host)
+
+        let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
+        let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
+        if self.has_recorded_success(&start) {
+            return None;
+        }
+
+        if let Some(run) = last_run {
+            let is_shared =
+                self.shared_run(&start).is_some() && self.shared_success(&start).is_none();
+            if start.matches_stamp(run.stamp) || is_shared {
+                return Some(run.host.clone());
+            }
+        }
+
+        // The job may have got the option only after its run had begun.
+        let run = self.records.run_for(&start)?;
+        (run.had_job && self.is_at_most_once()).then_some(run.job.host)
     }
 
     /// Like [`Self::host_of_at_most_once_run`], for the due times of a gap.

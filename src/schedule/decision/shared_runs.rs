@@ -28,7 +28,7 @@ impl ScheduledJob {
                 host: run.host.clone(),
             });
         // The old line may lack the option.
-        let last = self.last_begun_run().filter(|_| start.policy.at_most_once);
+        let last = self.last_begun_run().filter(|_| start.obeys_at_most_once());
 
         // One host that has both lines means to run the job twice.
         let has_both_lines = |run: &SharedRun| {

@@ -32,7 +32,7 @@ pub(crate) enum SkipReason {
     Overrun,
     /// This many runs have failed, and no more are allowed.
     OutOfTries(u16),
-    /// The job has already been started for this due time, and that run or this one has `--at-most-once`.
+    /// The job has already been started for this due time, and that run or this one obeys `--at-most-once`.
     #[non_exhaustive]
     AlreadyStarted {
         /// The host that started it.
@@ -194,7 +194,8 @@ impl ScheduledJob {
         start: &ScheduledStart,
         rows: &[Holder],
     ) -> Option<SkipReason> {
-        if start.trigger.is_exempt_from_tries() {
+        // The job's option is the stricter limit, so a skipping host should name it.
+        if start.trigger.is_exempt_from_tries() || start.inherits_at_most_once() {
             return None;
         }
         let tries = start.policy.tries?;

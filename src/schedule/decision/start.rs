@@ -37,6 +37,7 @@ pub(crate) struct RunPolicy {
     /// How many runs may fail. The first run that is interrupted is not counted. `dblock run` leaves
     /// it unset only under `--at-most-once`.
     pub tries: Option<u16>,
+    /// Whether the line or the settings have the option. See also [`Admission::job_has_at_most_once`].
     pub at_most_once: bool,
     /// The value of `--wait`: how long after its due time the job may still begin.
     pub latest_start: Option<Duration>,
@@ -45,14 +46,6 @@ pub(crate) struct RunPolicy {
     pub host_order: HostOrder,
     /// `None` unless another host goes before this one. The first check-in sets it.
     pub preference: Option<Preference>,
-}
-
-impl RunPolicy {
-    /// Returns whether the user has limited the runs for one due time, with `--tries` or
-    /// `--at-most-once`.
-    pub(in crate::schedule) fn limits_runs(&self) -> bool {
-        self.tries.is_some() || self.at_most_once
-    }
 }
 
 /// What distinguishes an invocation from other invocations of the same key.
@@ -74,6 +67,8 @@ pub(crate) struct Admission {
     /// How many milliseconds the host's clock is ahead of the store's. 0 unless the difference
     /// could select another due time.
     pub skew: i64,
+    /// Whether `--at-most-once` is stored with the job.
+    pub job_has_at_most_once: bool,
     /// The due time of the last success.
     pub last_due: Option<HostTime>,
     /// When dblock was started, by the store's clock.

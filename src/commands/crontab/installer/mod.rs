@@ -432,7 +432,8 @@ impl Installer<'_> {
         })
     }
 
-    pub(super) fn declare(&self, plan: &InstallPlan) -> Result<usize, Error> {
+    /// Declares the jobs, and returns the messages for the user.
+    pub(super) fn declare(&self, plan: &InstallPlan) -> Result<Vec<String>, Error> {
         self.with_jobs(&plan.text, |jobs| {
             self.stores.declare(jobs, plan.answers.as_ref())
         })
