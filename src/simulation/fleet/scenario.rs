@@ -16,7 +16,7 @@ pub(super) struct Scenario {
     pub end: i64,
     pub zone: String,
     pub hosts: usize,
-    /// Every host has the same lines.
+    /// Every host has the same lines, apart from [`Job::hosts_without_option`].
     pub jobs: Vec<Job>,
     /// Whether the jobs are the steps of one script, each started when the one before has exited.
     pub is_script: bool,
@@ -50,6 +50,8 @@ pub(super) struct Job {
     pub is_interval: bool,
     pub tries: Option<u16>,
     pub at_most_once: bool,
+    /// How many of the first hosts have `--tries 2` in place of `--at-most-once`.
+    pub hosts_without_option: usize,
     pub wait: Option<i64>,
     pub grace: Option<i64>,
     pub timeout: Option<i64>,
@@ -287,7 +289,20 @@ impl Job {
         self.ttl.unwrap_or(default.clamp(MINUTE / 2, 5 * MINUTE))
     }
 
-    /// Returns its command in the crontab.
+    /// Returns its command in the crontab of a host.
+    pub(super) fn words_on(&self, host: usize) -> Vec<String> {
+        if !self.at_most_once || host >= self.hosts_without_option {
+            return self.words();
+        }
+        let without_option = Self {
+            at_most_once: false,
+            tries: Some(2),
+            ..self.clone()
+        };
+        without_option.words()
+    }
+
+    /// Returns its command in the crontab that is declared.
     pub(super) fn words(&self) -> Vec<String> {
         let every = if self.is_interval {
             length_word(self.period)

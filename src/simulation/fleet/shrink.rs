@@ -26,6 +26,7 @@ const OF_JOBS: &[fn(&mut Job)] = &[
     |it| it.is_interval = false,
     |it| it.tries = None,
     |it| it.at_most_once = false,
+    |it| it.hosts_without_option = 0,
     |it| it.wait = None,
     |it| it.delay = 0,
     |it| it.grace = it.grace.filter(|_| it.delay > 0),

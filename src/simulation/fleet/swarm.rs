@@ -101,13 +101,24 @@ struct Draft {
 /// Every second seed has one of the [`SITUATIONS`], and at most one event beside it.
 pub(super) fn draw(seed: u64) -> Scenario {
     if seed.is_multiple_of(2) {
-        return draw_at_large(seed);
+        return with_hosts_without_option(draw_at_large(seed));
     }
     let mut draft = Draft::with_traits(seed);
     draft.scenario.hosts = draft.scenario.hosts.max(2);
     draft.pick(SITUATIONS)(&mut draft);
     draft.add_events(draft.pick(&[0, 0, 1]));
-    draft.finish()
+    with_hosts_without_option(draft.finish())
+}
+
+/// Takes `--at-most-once` from the lines of any number of hosts but the last. The first hosts get the
+/// runs, so they are the ones that could repeat one. This has a generator of its own, so that the
+/// pinned seeds keep their fleets.
+fn with_hosts_without_option(mut scenario: Scenario) -> Scenario {
+    let count = Rng::with_seed(!scenario.seed).usize(..scenario.hosts);
+    for job in scenario.jobs.iter_mut().filter(|job| job.at_most_once) {
+        job.hosts_without_option = count;
+    }
+    scenario
 }
 
 /// Draws each trait and each event by itself.

@@ -135,8 +135,12 @@ fn setting(scenario: &Scenario) -> String {
         } else {
             String::new()
         };
+        let lacking = match job.hosts_without_option {
+            0 => String::new(),
+            count => format!("; up to web-{count}, the line has --tries 2 instead"),
+        };
         text += &format!(
-            "    {}  # takes {}{idle}{late}\n",
+            "    {}  # takes {}{idle}{late}{lacking}\n",
             job.crontab_line(),
             length(job.length)
         );

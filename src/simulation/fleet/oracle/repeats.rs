@@ -17,11 +17,43 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     }
 }
 
+/// Returns whether `--at-most-once` certainly applies to a run: from its own line, or because a
+/// declaration or cron has stored it with the job.
+fn has_at_most_once(truth: &Truth<'_>, run: &Run) -> bool {
+    let (job, now) = (truth.job, run.life.start);
+    // A person pastes the line of the first host.
+    let has_option = |by, host| {
+        let line_of = if by == Starter::Cron { host } else { 0 };
+        job.at_most_once && line_of >= job.hosts_without_option
+    };
+    if has_option(run.by, run.host) {
+        return true;
+    }
+    if !job.at_most_once || truth.removed_at() < now {
+        return false;
+    }
+
+    let is_kept = |at: i64| at < now && !truth.is_forgotten(at, now);
+    let is_declared = truth.log.commands.iter().any(|command| {
+        command.name == "crontab" && command.status == Some(0) && is_kept(command.at)
+    });
+    let is_started = truth.starts.iter().any(|start| {
+        // An outage may have kept any other start from the store.
+        let has_checked_in = start.has_run || start.status == Some(0);
+        start.by == Starter::Cron
+            && has_option(start.by, start.host)
+            && has_checked_in
+            && is_kept(start.life.start)
+            && is_kept(start.life.end)
+    });
+    is_declared || is_started
+}
+
 fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> {
     let (job, now) = (truth.job, run.life.start);
     // docs/operating.md#after-a-restore: a run that the store has forgotten may be repeated, even under
     // --at-most-once.
-    // docs/jobs.md#a-job-that-must-not-run-twice: a command that could not be executed is always tried again.
+    // docs/jobs.md#when-a-job-fails-or-is-interrupted: a command that could not be executed is always tried again.
     let counts = |it: &&&Run| {
         it.due == run.due
             && it.by != Starter::OtherCommand
@@ -30,7 +62,8 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
             && !truth.is_forgotten(it.life.end, now)
     };
     let earlier = Vec::from_iter(before.iter().filter(counts));
-    if job.at_most_once && !earlier.is_empty() {
+    // docs/at-most-once.md#the-entry: once a job has the option, no entry and no pasted line starts it again.
+    if !earlier.is_empty() && has_at_most_once(truth, run) {
         return Some("a second start under --at-most-once");
     }
     // docs/troubleshooting.md#the-clock-on-host-is-ahead-of-the-stores-clock-or-behind-it: a wrong clock may

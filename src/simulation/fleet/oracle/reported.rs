@@ -183,7 +183,7 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     }
 }
 
-/// docs/jobs.md#a-job-that-must-not-run-twice: an interrupted job runs again, with a warning.
+/// docs/jobs.md#when-a-job-fails-or-is-interrupted: an interrupted job runs again, with a warning.
 fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
     for pair in truth.runs.windows(2) {
         let (first, second) = (pair[0], pair[1]);

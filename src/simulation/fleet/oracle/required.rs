@@ -24,7 +24,7 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     }
 }
 
-/// docs/jobs.md#a-job-that-must-not-run-twice has the table of the cases in which another host runs
+/// docs/jobs.md#when-a-job-fails-or-is-interrupted has the table of the cases in which another host runs
 /// the job again.
 fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> bool {
     let (job, ended) = (truth.job, run.life.end);

@@ -90,7 +90,7 @@ impl Player<'_> {
             }
             Event::Declare => self.declare(),
             Event::TryInTerminal { job } => {
-                self.type_in(job, Starter::Terminal, self.jobs[job].words(), None)
+                self.type_in(job, Starter::Terminal, self.jobs[job].words_on(0), None)
             }
             Event::OtherCommand { job, length } => {
                 let Job { key, ttl, .. } = &self.jobs[job];

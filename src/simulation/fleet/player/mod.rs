@@ -283,7 +283,7 @@ impl<'a> Player<'a> {
         } else {
             &self.jobs
         };
-        let words = crontab[job].words();
+        let words = crontab[job].words_on(host);
         self.launch(Launch {
             host,
             job,
