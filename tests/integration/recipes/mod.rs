@@ -2,6 +2,7 @@
 //! that log their calls.
 
 mod alerts;
+mod at_most_once;
 mod by_hand;
 mod ci;
 mod dashboard;
