@@ -77,20 +77,11 @@ fn default_ttl_row(derived: Option<Ttl>) -> EffectiveSetting {
 }
 
 fn history_keep_row(keep: &HistoryKeep, origin: &str) -> EffectiveSetting {
-    let for_gc = match keep.max_age_for_gc() {
+    let age = match keep.max_age_for_gc() {
         FOREVER => "forever".to_owned(),
         age => format_in_days(age),
     };
-    if !matches!(keep, HistoryKeep::Unset) {
-        return setting_row("history-keep", for_gc, origin);
-    }
-
-    let from = format!("{origin}; 'dblock gc' keeps {for_gc}");
-    setting_row(
-        "history-keep",
-        format_in_days(keep.max_age_for_runs()),
-        &from,
-    )
+    setting_row("history-keep", age, origin)
 }
 
 fn store_rows(settings: &Settings, file: &ConfigFile) -> Vec<EffectiveSetting> {

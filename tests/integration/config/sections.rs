@@ -149,7 +149,7 @@ fn config_show_has_the_defaults_that_a_run_gets() {
         ("nightly", "ttl", "5m", "default for this key"),
         ("frequent", "ttl", "50s", "default for this key"),
         ("plain", "ttl", "30s", "up to 5m with --every"),
-        ("plain", "history-keep", "731d", "'dblock gc' keeps 90d"),
+        ("plain", "history-keep", "731d", "default"),
     ] {
         let rows = call(format!("dblock config show --json --key {key}")).json();
         let mut rows = rows.as_array().expect("an array").iter();
