@@ -113,7 +113,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-most-once -d 'W
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l service -d 'The job should always be running, and is reported if it is down; implies --wait and --leftovers kill'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds; with --every or --once, or inside another run, the default is 30s to 5m' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s E -l busy-exit -d 'Exit status if the key is busy' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r -f
@@ -144,7 +144,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l while-pid -d 'Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l on-lost -d 'With --while-pid, run CMD with /bin/sh instead of sending SIGTERM, for at most 10s' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy; the default except with --once or --service; an error with --every'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy; the default'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
@@ -232,9 +232,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand check" -s v -l verbose -d 
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l host -d 'Show only what HOST holds, waits for or ran last; its case and domain are optional' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has succeeded in the last D' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has succeeded in the last D; ignores schedules and later failures' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts to acquire a KEY gave up because it was busy' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-held -d 'WARNING if a lease has been held for longer than D' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-held -d 'WARNING if a lease has been held for longer than D; STUCK alone then raises no alarm' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-file -d 'Read MySQL options from this file only' -r -F
@@ -461,7 +461,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history, such as 30d or forever; default: history-keep, or 90d' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history, such as 30d or forever; default: history-keep, or two years' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-file -d 'Read MySQL options from this file only' -r -F
