@@ -156,7 +156,7 @@ fn refusal(session: &mut Session, overview: &Overview, key: &Key) -> Option<Exit
 
 /// Resolves the keys, except those whose jobs have started since they were read.
 fn resolve_keys(session: &mut Session, keys: &[Key], reason: &str) -> Result<Exit, Error> {
-    let who = config::claimant(&["dblock".into(), "resolve".into()], None).attributed_to_person();
+    let who = config::person(&["dblock".into(), "resolve".into()], None);
     let by = user_at_host(&who);
     let answers = session.write_and_confirm(|store, _| {
         let (sender, answers) = mpsc::channel();

@@ -51,7 +51,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         return Ok(Status::NotHeld.into());
     }
 
-    let who = config::claimant(&["dblock".into(), "retire".into()], None).attributed_to_person();
+    let who = config::person(&["dblock".into(), "retire".into()], None);
     let keys = [key.clone()];
     if has_failed {
         operator_entries::close_failures(&mut session, &keys, None, |grant| {

@@ -50,15 +50,14 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
     .fitted()
 }
 
-impl Claimant {
-    /// Replaces the user with the person at the keyboard: whoever has run sudo, or else whoever has logged in.
-    pub(crate) fn attributed_to_person(self) -> Self {
-        #[cfg(test)]
-        crate::system::simulated::answer!(|_| self.clone());
+/// Like [`claimant`], but the user is the person at the keyboard: whoever has run sudo, or else whoever has logged in.
+pub(crate) fn person(command: &[OsString], note: Option<String>) -> Claimant {
+    let caller = claimant(command, note);
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| caller.clone());
 
-        let user = sudo_user().or_else(login_name).unwrap_or(self.user);
-        Self { user, ..self }.fitted()
-    }
+    let user = sudo_user().or_else(login_name).unwrap_or(caller.user);
+    Claimant { user, ..caller }.fitted()
 }
 
 /// After `sudo -i` and then `sudo -u jobs`, the variable has `root`, which says less than the login.

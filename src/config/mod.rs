@@ -49,7 +49,7 @@ mod withheld_url;
 
 pub(crate) use caller::{
     claimant, command_for_job_id, enclosing_ttl, is_command_recorded_unchanged,
-    machine_fingerprint, outer_leases, surrounding_lease, working_directory,
+    machine_fingerprint, outer_leases, person, surrounding_lease, working_directory,
 };
 pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use cron_variables::cron_environment;

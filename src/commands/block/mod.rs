@@ -38,11 +38,10 @@ const PATTERN_COMMAND: [&str; 3] = ["dblock", "block", "--match"];
 /// Describes who blocks or unblocks. Without a terminal that is a script, such as a deployment, which
 /// only inherits the name of whoever started its service.
 fn operator(command: &[OsString], reason: Option<String>) -> Claimant {
-    let claimant = config::claimant(command, reason);
     if output::is_interactive() {
-        claimant.attributed_to_person()
+        config::person(command, reason)
     } else {
-        claimant
+        config::claimant(command, reason)
     }
 }
 

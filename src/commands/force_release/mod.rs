@@ -66,7 +66,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         }
     }
 
-    let by = user_at_host(&config::claimant(&[], None).attributed_to_person());
+    let by = user_at_host(&config::person(&[], None));
     let reason = args.reason.clone();
     let eviction = Eviction {
         session,

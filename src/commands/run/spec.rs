@@ -360,7 +360,7 @@ fn note_of_run_by_hand(args: &RunOptions) -> Option<String> {
     }
 
     let caller = config::claimant(&[], None);
-    let person = caller.clone().attributed_to_person().user;
+    let person = config::person(&[], None).user;
     let is_news = is_forced || person != caller.user;
     // In CI, the URL of the build is already the run's note.
     if caller.note.is_some() || !is_news {
