@@ -86,12 +86,18 @@ impl Trial {
         let home_text = home.to_string_lossy();
         let portable = |text: &str| text.replace(&*home_text, "~");
         let mut files = files_below(&home);
-        // SQLite's helper files come and go, and no release knows the memory of an alert line.
+        // SQLite's helper files come and go, and a file of local state is named after the store's path, which
+        // differs in each trial.
         files.retain(|path| {
             let path = path.to_string_lossy();
-            let is_state = ["-memory-", "dblock-metrics-", "dblock-undelivered-"]
-                .iter()
-                .any(|name| path.contains(name));
+            let is_state = [
+                "-memory-",
+                "dblock-metrics-",
+                "dblock-undelivered-",
+                "dblock-settings-match-",
+            ]
+            .iter()
+            .any(|name| path.contains(name));
             !path.ends_with("-wal") && !path.ends_with("-shm") && !is_state
         });
         let calls = read(&log.join("calls"));
