@@ -193,9 +193,14 @@ impl ScheduledJob {
     fn has_to_adopt_later_times(&self, start: &ScheduledStart) -> bool {
         let stored_line = self.calendar.as_ref().map(Calendar::line_checksum);
         let is_later = |run: SharedRun| run.stamp.at < start.due_at;
-        !start.trigger.is_manual()
-            && stored_line != Some(start.stamp().line)
-            && self.shared_success(start).is_some_and(is_later)
+        if start.trigger.is_manual() || !self.shared_success(start).is_some_and(is_later) {
+            return false;
+        }
+
+        // A declaration since that run has stored these times already, but expects a run for this due time.
+        let is_expected =
+            self.first_open_in_current_schedule() <= start.due_at.taken_as_store_time();
+        stored_line != Some(start.stamp().line) || is_expected
     }
 
     /// Records that an invocation begins its run. If it restarts an interrupted run, stores that

@@ -1,7 +1,7 @@
 //! A job under `--at-most-once` is moved, and some host keeps its old crontab. Times are minutes.
 
 use super::fixtures::{TestKey, key_name, lease, now, start_of_line};
-use super::{DeclaredJob, Declarer, Every, SkipReason, Stage, declare};
+use super::{DeclaredJob, Declarer, Every, SkipReason, Stage, Trigger, declare};
 use crate::lock::Token;
 
 const HOUR: u32 = 60;
@@ -178,6 +178,48 @@ fn declaring_the_new_time_again_changes_nothing() {
     job.next_day("6/b");
     job.declare(&[9], 7 * HOUR);
     assert_eq!(job.today("9/a"), "");
+    assert!(!job.is_overdue_at(23 * HOUR));
+
+    assert_eq!(job.next_day("9/a 9/b"), "9/a");
+    assert_eq!(
+        job.key
+            .state(job.day * DAY + 10 * HOUR)
+            .job
+            .records
+            .last_gap(),
+        None
+    );
+}
+
+#[test]
+fn a_line_that_is_pasted_after_a_move_does_not_repeat_the_run_at_the_old_time() {
+    for status in [0, 1] {
+        let mut job = Invoices::moved_to(6);
+        job.status = status;
+        job.next_day("6/b");
+        job.declare(&[9], 10 * HOUR);
+
+        let minute = job.day * DAY + 11 * HOUR;
+        let unfinished = job.key.state(minute).job.host_of_at_most_once_run();
+        assert_eq!(unfinished.as_deref(), (status == 1).then_some("b"));
+        for (host, trigger, is_allowed) in [
+            ("a", Trigger::Terminal, false),
+            ("b", Trigger::Terminal, false),
+            ("b", Trigger::Forced, status == 1),
+        ] {
+            let mut pasted = start_of_line(host, &daily_at(9), minute);
+            pasted.trigger = trigger;
+            let skip_reason = job.key.arrive(&pasted).skip_reason;
+            assert_eq!(
+                skip_reason.is_none(),
+                is_allowed,
+                "{status} {host} {trigger:?}"
+            );
+        }
+
+        job.status = 0;
+        assert_eq!(job.next_day("9/a 9/b"), "9/a");
+    }
 }
 
 #[test]

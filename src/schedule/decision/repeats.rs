@@ -3,6 +3,7 @@
 
 use super::due::ScheduledStart;
 use super::job::ScheduledJob;
+use super::start::Trigger;
 use crate::lock::{Holder, Token};
 use crate::records::journal::{DueRecord, Missed};
 use crate::records::{RecordedRunState, Run};
@@ -152,7 +153,9 @@ impl ScheduledJob {
         }
 
         let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
-        let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
+        let mut start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
+        // The answer decides which rerun a person is offered.
+        start.trigger = Trigger::Terminal;
         if self.has_recorded_success(&start) {
             return None;
         }

@@ -18,7 +18,6 @@ pub(in crate::schedule) struct SharedRun {
 impl ScheduledJob {
     /// Returns the run that has begun for this invocation's due time, under the other line.
     pub(in crate::schedule) fn shared_run(&self, start: &ScheduledStart) -> Option<SharedRun> {
-        let own = start.stamp();
         let recorded = self
             .records
             .at_most_once_runs()
@@ -30,14 +29,9 @@ impl ScheduledJob {
         // The old line may lack the option.
         let last = self.last_begun_run().filter(|_| start.obeys_at_most_once());
 
-        // One host that has both lines means to run the job twice.
-        let has_both_lines = |run: &SharedRun| {
-            run.host == start.host() && !self.moves.was_host_updated_after(run.stamp.at)
-        };
-
         recorded
             .chain(last)
-            .rfind(|run| !has_both_lines(run) && self.is_shared_with(run.stamp, own))
+            .rfind(|run| self.is_shared_with(run, start))
     }
 
     /// Like [`Self::shared_run`], if that run has succeeded.
@@ -58,18 +52,30 @@ impl ScheduledJob {
         })
     }
 
-    fn is_shared_with(&self, run: Stamp, own: Stamp) -> bool {
-        let Some(since) = self.moves.shared_since([run.line, own.line]) else {
+    fn is_shared_with(&self, run: &SharedRun, start: &ScheduledStart) -> bool {
+        let (stamp, own) = (run.stamp, start.stamp());
+        let Some(since) = self.moves.shared_since([stamp.line, own.line]) else {
             return false;
         };
+        // The shorter period counts, or a daily run would cost an hourly line twelve of its own.
+        let half_period = stamp.until.since(stamp.at).min(own.until.since(own.at));
+        if distance(stamp.at, own.at) > half_period {
+            return false;
+        }
 
+        // If invoices are moved from the 1st to the 5th on the 6th, a pasted line is for the 5th, when the job
+        // was never due.
+        if start.trigger.is_manual() && own.at.taken_as_store_time() < since {
+            return true;
+        }
+
+        // One host that has both lines means to run the job twice.
+        let has_both_lines =
+            run.host == start.host() && !self.moves.was_host_updated_after(stamp.at);
         // A late run may have begun after a declaration that its due time precedes.
         let mut due_times = self.records.due_times().iter();
-        let record = due_times.rfind(|record| record.stamp == run);
-        let began = record.map_or(run.at, |record| record.first_started_at());
-
-        // The shorter period counts, or a daily run would cost an hourly line twelve of its own.
-        let half_period = run.until.since(run.at).min(own.until.since(own.at));
-        began.taken_as_store_time() >= since && distance(run.at, own.at) <= half_period
+        let record = due_times.rfind(|record| record.stamp == stamp);
+        let began = record.map_or(stamp.at, |record| record.first_started_at());
+        !has_both_lines && began.taken_as_store_time() >= since
     }
 }
