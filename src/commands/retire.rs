@@ -13,7 +13,7 @@ use crate::output;
 use crate::output::sentences::format_missed_times;
 use crate::records::Repeats;
 use crate::records::journal::Missed;
-use crate::schedule::{self, is_name_of};
+use crate::schedule;
 use crate::store::Declarations;
 use crate::system::clock;
 
@@ -91,7 +91,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 fn retire_host(mut session: Session, name: &str, key: Option<&Key>) -> Result<Exit, Error> {
     let console = session.console;
     let mut schedules = session.ask(|store| store.schedules(key))?;
-    schedules.retain(|state| state.hosts().any(|entry| is_name_of(name, &entry.host)));
+    schedules.retain(|state| state.remembers_host(name));
     if schedules.is_empty() {
         console.warn(&format_args!(
             "nothing to retire: no job has a record of the host \"{name}\"; 'dblock hosts' lists the known ones"

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::records::roster::{RosterEntry, SeenLine};
 use crate::schedule::decision::calendar::Calendar;
 use crate::schedule::decision::due::{DAY, Every, HOUR};
+use crate::schedule::decision::preference::is_name_of;
 use crate::schedule::state::ScheduleState;
 use crate::system::moment::StoreTime;
 
@@ -38,6 +39,12 @@ impl ScheduleState {
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &RosterEntry> {
         let entries = self.roster.entries.iter();
         entries.filter(|entry| !self.is_forgotten(entry))
+    }
+
+    /// Returns whether the job has a record of a host, even one that only the order of hosts still uses.
+    pub(crate) fn remembers_host(&self, name: &str) -> bool {
+        let mut entries = self.roster.entries.iter();
+        entries.any(|entry| is_name_of(name, &entry.host))
     }
 
     /// Returns whether more hosts may start the job than its roster has room for.

@@ -424,6 +424,8 @@ fn a_weekly_job_waits_for_a_missing_host_longer_than_it_lists_it() {
         let hosts = if week <= 2 { &THREE[..2] } else { &THREE[1..2] };
         fleet.start(weekly, 7 * week * DAY + 2 * HOUR, hosts);
         assert_eq!(fleet.hosts().contains("web-1"), week < 7, "{week}");
+        let state = fleet.key.state(fleet.minute);
+        assert_eq!(state.remembers_host("web-1"), week < 11, "{week}");
     }
 }
 
