@@ -46,7 +46,7 @@ pub(crate) struct LeaseFacts {
     /// Number of equal slots under the key.
     pub slots: u16,
     pub ttl: Duration,
-    /// Whether the run has `--every`.
+    /// Whether the run has `--every`, and lasts as long as the runs inside it. With `--leftovers leave`, it does not.
     pub is_scheduled: bool,
     /// The statement that proves the lease in a transaction of the job's own, if
     /// there is one.

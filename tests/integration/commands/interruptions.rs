@@ -466,6 +466,7 @@ fn only_a_lock_directly_inside_a_scheduled_job_is_excused_from_being_stuck() {
             true,
         ),
         ("deeper", format!("{scheduled} between {run} deeper"), true),
+        ("left", format!("--leftovers leave {scheduled} left"), true),
         ("unjudged", format!("{run} unjudged"), true),
     ];
 

@@ -20,7 +20,7 @@ use crate::job::lease_file::LeaseFacts;
 use crate::job::lease_file::LeaseReading;
 use crate::job::nesting::{self, OuterLease};
 use crate::job::outcome::{Outcome, StartFault};
-use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
+use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor, Survivors};
 use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::Incoming;
@@ -108,7 +108,8 @@ impl<'a> Runner<'a> {
             record: LeaseFacts {
                 slots: spec.claim.terms.slots,
                 ttl: spec.claim.ttl.get(),
-                is_scheduled: spec.is_scheduled(),
+                is_scheduled: spec.is_scheduled()
+                    && !matches!(spec.plan.leftovers, Leftovers::Leave),
                 fence: settings.endpoint.fence(&grant),
                 table: settings.endpoint.table(),
                 grant,
