@@ -4,7 +4,7 @@ use super::diagnosis::{FollowUp, NextStep};
 use crate::lock::Entry;
 use crate::output::end_reasons::failed_step_in;
 use crate::output::text::sanitize;
-use crate::script::verdict::{FailedStep, Failure, can_be_accepted};
+use crate::script::verdict::{FailedStep, Failure, can_be_accepted, has_only_skipped_work};
 
 fn failed_step(run: &Entry) -> Option<FailedStep> {
     failed_step_in(run.reason.as_deref()?, &run.grant.key)
@@ -22,6 +22,11 @@ pub(super) fn describe(run: &Entry) -> Option<String> {
 /// Returns how to keep such a failure from counting.
 pub(super) fn way_to_accept(run: &Entry) -> Option<FollowUp> {
     let FailedStep { name, failure } = failed_step(run)?;
+    // The status itself is harmless, but accepting it would leave the work undone.
+    if matches!(failure, Failure::Exited(status) if has_only_skipped_work(&name, status)) {
+        return None;
+    }
+
     let mut advice = format!("append '|| true' to the pipeline that has {name}");
     // In `cd DIR || true && find -delete`, the deletion would no longer depend on the `cd`.
     if run.claimant.command.contains("&&") {

@@ -35,7 +35,7 @@ pub(crate) struct InlineScript<'a> {
 }
 
 impl<'a> InlineScript<'a> {
-    /// Finds the script in `SHELL [OPTIONS] -c SCRIPT [ARGUMENTS]`.
+    /// Finds the script in `SHELL [OPTIONS] -c [--] SCRIPT [ARGUMENTS]`.
     pub(crate) fn find(words: &[&'a str]) -> Option<Self> {
         let is_applet = file_name(words.first()?) == "busybox";
         let mut position = usize::from(is_applet);
@@ -47,6 +47,11 @@ impl<'a> InlineScript<'a> {
         let mut names = Vec::new();
         position += 1;
         while let Some(option) = words.get(position)?.strip_prefix('-') {
+            // Manifests of Kubernetes often have `-c --`.
+            if option == "-" {
+                position += 1;
+                break;
+            }
             if !is_among(KNOWN_LONG_OPTIONS, words[position]) {
                 flags += option;
                 for _ in option.matches('o') {
@@ -57,7 +62,7 @@ impl<'a> InlineScript<'a> {
             position += 1;
         }
 
-        let text = words[position];
+        let text = *words.get(position)?;
         let knows_all = flags.chars().all(|flag| KNOWN_FLAGS.contains(flag))
             && names.iter().all(|name| is_among(KNOWN_OPTION_NAMES, name))
             && !text.starts_with('+');

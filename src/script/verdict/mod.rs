@@ -101,6 +101,11 @@ pub(crate) fn can_be_accepted(step: &str, status: u8, command: &str) -> bool {
     !is_among(work::PREREQUISITES, step) && !is_meant_for_filter
 }
 
+/// Returns whether a step's status counts only because it has made the script skip work.
+pub(crate) fn has_only_skipped_work(step: &str, status: u8) -> bool {
+    status == 1 && is_among(work::TARS, step)
+}
+
 fn as_tokens(words: &[&str]) -> Vec<ShellToken> {
     words.iter().copied().map(ShellToken::from_word).collect()
 }

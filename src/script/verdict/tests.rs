@@ -194,6 +194,9 @@ fn a_job_that_runs_once_is_only_warned_of_failures_that_later_lines_hide() {
     };
     for (script, expected) in [
         ("a\nb | c\nd &\nwait", &[true, false, true, false][..]),
+        ("{\na\nb\n} 2>&1 | cat", &[true, false]),
+        ("(\na\nb\n) &\nwait", &[true, false]),
+        ("set -e\n{\na\nb\n} | cat", &[false, false]),
         ("a; b", &[false]),
     ] {
         let observation = Observation::plan(&["sh", "-c", script], &setting).expect(script);

@@ -125,11 +125,13 @@ pub(super) fn may_stop_reading(reader: &ShellStep) -> bool {
     reader.is_one_of("head") || (is_grep && values_of_option(reader, OPTIONS).next().is_some())
 }
 
+/// Their 1 means that a file has changed while it was read. The archive is usable, but `tar … && upload` has
+/// not uploaded it.
+pub(super) const TARS: &str = "gtar tar";
+
 /// Returns whether a status is no failure, whatever the options of the run. `skips_work` says whether
 /// the script leaves out work after any status but 0.
 pub(super) fn is_harmless(program: &ShellStep, status: u8, skips_work: bool) -> bool {
-    // A file has changed while tar was reading it. The archive is usable, but `tar … && upload` has
-    // not uploaded it.
-    let is_warning_of_tar = status == 1 && program.is_one_of("gtar tar") && !skips_work;
+    let is_warning_of_tar = status == 1 && program.is_one_of(TARS) && !skips_work;
     status == 0 || i32::from(status) == 128 + SIGPIPE || is_warning_of_tar
 }

@@ -67,7 +67,8 @@ struct Scope {
     /// Whether a final `grep` or the like explains why `--success-exit` has a 1.
     ends_in_filter: bool,
     may_set_login_shell: bool,
-    is_before_pipe: bool,
+    /// Whether a pipe or `&` hides its status, and no later command does so first.
+    is_detached: bool,
     is_in_background: bool,
     is_in_loop: bool,
     /// Whether a loop starts it in the background.
@@ -331,11 +332,15 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 ..outer
             };
 
+            // In `{ createdb app; import; } | tee log`, the pipe hides only the status of the import.
+            place.scope.is_detached &= at + 1 == list.len() || outer.flow.has_errexit;
+
             if and_or.is_in_background {
                 let is_helper =
                     place.scope.has_job_control || self.outline.serves_foreground(and_or.tokens);
                 place.scope.is_observed &= !is_helper;
                 place.scope.is_in_background = true;
+                place.scope.is_detached = true;
                 place.scope.is_concurrent |= place.scope.is_in_loop;
                 place.is_last = false;
                 place.subshell = Some(and_or.tokens);
@@ -402,7 +407,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 has_own_shell: true,
                 ..outer
             };
-            place.scope.is_before_pipe |= !readers.is_empty();
+            place.scope.is_detached |= !readers.is_empty();
             place.scope.is_observed &= !readers.iter().any(|it| self.may_stop_reading(it));
             self.visit_command(command, place);
         }

@@ -67,12 +67,13 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         // If `createdb app` failed the run because the database exists, each caller would repeat the
         // import after it, and the job would never be done.
         let scope = place.scope;
-        let is_detached = scope.is_before_pipe || scope.is_in_background;
         ObservedStep {
             name: step.name(),
             excused: (0..=u8::MAX).filter(is_excused).collect(),
             retry: scope.retry,
-            only_warns: self.search.setting.runs_once && scope.has_several_lines && !is_detached,
+            only_warns: self.search.setting.runs_once
+                && scope.has_several_lines
+                && !scope.is_detached,
         }
     }
 

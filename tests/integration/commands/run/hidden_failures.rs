@@ -361,6 +361,29 @@ fn the_alert_and_the_status_name_the_step_and_their_advice_accepts_it() {
 }
 
 #[test]
+fn the_manual_says_how_to_go_on_after_a_warning_of_tar_and_the_status_gives_no_advice() {
+    const CURE: &str = "{ tar czf a d || [ $? = 1 ] || exit; } && upload a";
+    assert!(include_str!("../../../../man/sections/run.txt").contains(CURE));
+    let start = |script: &str, status: u8| {
+        let tar = format!("exit {status}");
+        let host = Host::with_programs(&[("tar", &tar), ("upload", "echo uploaded $1")]);
+        let line = format!("dblock run --key $K {NIGHTLY} -- sh -c \"$SCRIPT\"");
+        let output = host.start(&line, &format!("{script}; rm -f a"));
+        (output, host.0.dblock("status $K").text().to_owned())
+    };
+
+    let (output, status) = start("tar czf a d && upload a", 1);
+    output.code(1).stdout("");
+    assert!(
+        status.contains("FAILING") && !status.contains("harmless"),
+        "{status}"
+    );
+
+    start(CURE, 1).0.code(0).stdout("uploaded a\n");
+    start(CURE, 2).0.code(1).stdout("");
+}
+
+#[test]
 fn other_runs_and_uncertain_scripts_are_left_alone() {
     let host = Host::new();
     let leftovers = |mode| format!("{NIGHTLY} --leftovers {mode}");

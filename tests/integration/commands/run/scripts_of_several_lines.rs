@@ -86,3 +86,12 @@ fn under_once_a_failure_before_a_pipe_or_in_the_background_fails_the_run() {
         start().code(0).stdout("rows\n");
     }
 }
+
+#[test]
+fn a_script_after_a_double_dash_is_observed() {
+    for shell in ["dash", "bash", "busybox sh"] {
+        let line = format!("dblock run --key $K --every 1d -- {shell} -c -- \"$SCRIPT\"");
+        let output = Host::new().start(&line, "bad\ntrue\ndate");
+        output.code(3).one_line(&["its step bad exited with 3"]);
+    }
+}
