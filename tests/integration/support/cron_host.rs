@@ -38,6 +38,8 @@ for folder in /etc/cron.d /etc/dblock /etc/mysql /var/spool/cron /home /opt /roo
     mount -t tmpfs -o mode=755 none $folder
 done
 mount -t tmpfs none /tmp
+# faketime names its semaphore after its pid, which another host may have too.
+mount -t tmpfs none /dev/shm
 : >/etc/crontab
 echo "127.0.0.1 localhost $name" >/etc/hosts
 
