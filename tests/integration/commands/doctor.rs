@@ -164,6 +164,8 @@ fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs_with_postgres() {
         .job("exit 1")
         .run()
         .code(1);
+    // Only the history knows of this failure.
+    store.run("plain").job("exit 1").run().code(1);
     let mut migration = store.pg().connect();
     migration.query("BEGIN; LOCK TABLE dblock.history");
     let briefly = ["--connect-timeout", "1s"];
@@ -172,16 +174,14 @@ fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs_with_postgres() {
         .args(["status", "--json", "-v"])
         .args(briefly);
     status.run().says(&["diagnoses may be missing"]);
-    let check = store
-        .dblock()
-        .args(["status", "--check"])
-        .args(briefly)
-        .run()
-        .code(0);
-    assert!(
-        check.text().starts_with("OK: not checked: earlier runs"),
-        "{check:?}"
-    );
+    for (key, code, text) in [
+        ("k", 2, "CRITICAL: \"k\": FAILING"),
+        ("plain", 0, "OK: not checked: earlier runs"),
+    ] {
+        let call = store.dblock().args(["status", "--check", key]);
+        let check = call.args(briefly).run().code(code);
+        assert!(check.text().starts_with(text), "{check:?}");
+    }
     let output = doctor(&store.url()).args(briefly).run();
     // Only after a slow test lock does doctor look for sessions that block the tables.
     crate::support::assert_in_time!(
