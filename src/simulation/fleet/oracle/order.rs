@@ -73,8 +73,11 @@ fn has_order(truth: &Truth<'_>, run: &Run, winner: &Start) -> bool {
             && overlap(&(other.life.start..other.life.end + lease_left), &waiting)
     });
 
+    // docs/reference/retire.md#dblock-retire: the next run of a retired job starts afresh.
+    let is_new_job = truth.removed_at() < now;
     // A host with a wrong clock does not start the job on time.
-    !(is_grace_ending || is_wait_ending || was_blocked || was_busy || truth.clock_error(now) > 0)
+    let has_wrong_clock = truth.clock_error(now) > 0;
+    !(is_grace_ending || is_wait_ending || was_blocked || was_busy || is_new_job || has_wrong_clock)
 }
 
 /// Returns whether `rival` came before the host that has got the run, and was ready for it.
@@ -94,7 +97,21 @@ fn should_have_run(truth: &Truth<'_>, rival: &Start, run: &Run, winner: &Start) 
 
     // docs/schedules.md#keep-jobs-on-one-host: without a list, a new job or host joins the order after its first start.
     let is_listed = rival.host < truth.job.preferred_hosts;
-    is_listed || (has_joined(truth, rival) && has_joined(truth, winner))
+    is_listed
+        || (has_joined(truth, rival) && has_joined(truth, winner) && !shares_place(truth, rival))
+}
+
+/// docs/reference/run.md#preferred-hosts: missing hosts count as one, so a host that returns while an earlier
+/// one is still missing starts together with the next.
+fn shares_place(truth: &Truth<'_>, start: &Start) -> bool {
+    let has_missed_start = |host| {
+        let own = Start {
+            host,
+            ..start.clone()
+        };
+        missed_due_times(truth, &own) != Some(0)
+    };
+    has_missed_start(start.host) && (truth.job.preferred_hosts..start.host).any(has_missed_start)
 }
 
 /// docs/reference/run.md#preferred-hosts: a host that has missed eight due times is new again, and so is a
