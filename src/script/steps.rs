@@ -279,26 +279,47 @@ fn is_short_option(word: &ShellToken) -> bool {
     word.text.starts_with('-') && !word.text.starts_with("--")
 }
 
-/// Returns the files that a command locks with flock(1), also within a script.
-pub(crate) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
-    let mut files = Vec::new();
-    collect_flocked_files(tokens, 0, &mut files);
-    files
+/// A call of flock(1) that names its file.
+pub(crate) struct FlockCall {
+    pub file: String,
+    /// Whether it gives up at once if the file is locked, as with `-n`.
+    pub is_nonblocking: bool,
 }
 
-fn collect_flocked_files(tokens: &[ShellToken], depth: usize, files: &mut Vec<String>) {
+impl FlockCall {
+    fn from_arguments(arguments: &[ShellToken]) -> Option<Self> {
+        let operands = FLOCK.operands(arguments);
+        let file = operands.first()?;
+        // A number is a descriptor, which says nothing about the file.
+        if !file.is_word() || file.text.parse::<u32>().is_ok() {
+            return None;
+        }
+
+        let options = &arguments[..arguments.len() - operands.len()];
+        Some(Self {
+            file: file.text.clone(),
+            is_nonblocking: options.iter().any(|option| {
+                is_among("--nb --nonblock --nonblocking", &option.text)
+                    || (is_short_option(option) && option.text.contains('n'))
+            }),
+        })
+    }
+}
+
+/// Returns a command's calls of flock(1), including those within a script.
+pub(crate) fn flock_calls(tokens: &[ShellToken]) -> Vec<FlockCall> {
+    let mut calls = Vec::new();
+    collect_flock_calls(tokens, 0, &mut calls);
+    calls
+}
+
+fn collect_flock_calls(tokens: &[ShellToken], depth: usize, calls: &mut Vec<FlockCall>) {
     for (at, token) in tokens.iter().enumerate() {
         if token.file_name() == "flock" {
-            // A number is a descriptor, which says nothing about the file.
-            if let Some(operand) = FLOCK.operands(&tokens[at + 1..]).first()
-                && operand.is_word()
-                && operand.text.parse::<u32>().is_err()
-            {
-                files.push(operand.text.clone());
-            }
+            calls.extend(FlockCall::from_arguments(&tokens[at + 1..]));
         } else if token.text.contains("flock ") && depth < DEPTH_MAX {
             let script = shell::tokenize(&token.text).unwrap_or_default();
-            collect_flocked_files(&script, depth + 1, files);
+            collect_flock_calls(&script, depth + 1, calls);
         }
     }
 }

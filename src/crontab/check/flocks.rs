@@ -9,7 +9,7 @@ use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
-use crate::script::steps::flocked_files;
+use crate::script::steps::flock_calls;
 use crate::system::shell::quote;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -22,8 +22,8 @@ pub(crate) fn check_shared_flocks(
 ) -> Vec<LineNote> {
     let mut jobs_by_file: BTreeMap<String, Vec<&JobLine<'_>>> = BTreeMap::new();
     for job in &table.jobs {
-        for file in flocked_files(&job.tokens) {
-            jobs_by_file.entry(file).or_default().push(job);
+        for call in flock_calls(&job.tokens) {
+            jobs_by_file.entry(call.file).or_default().push(job);
         }
     }
 
@@ -90,37 +90,10 @@ fn is_frequent(job: &JobLine<'_>) -> bool {
     period.is_some_and(|period| period < HOUR)
 }
 
-/// Returns whether a line has `flock -n FILE`, if only within a script.
 fn has_nonblocking_flock(job: &JobLine<'_>, file: &str) -> bool {
-    let words: Vec<_> = job
-        .tokens
+    flock_calls(&job.tokens)
         .iter()
-        .flat_map(|token| token.text.split_whitespace())
-        .map(|word| word.trim_matches(['\'', '"']))
-        .collect();
-
-    let mut calls = words.split(|word| is_flock(word)).skip(1);
-    calls.any(|arguments| {
-        // The values of flock's options are numbers.
-        let count = arguments
-            .iter()
-            .take_while(|word| word.starts_with('-') || word.parse::<f64>().is_ok())
-            .count();
-        let (options, operands) = arguments.split_at(count);
-        operands.join(" ").starts_with(file) && options.iter().any(|word| is_nonblocking(word))
-    })
-}
-
-/// In a script, an operator may come directly before the program, as in `cd /srv;flock`.
-fn is_flock(word: &str) -> bool {
-    word.rsplit(['/', ';', '&', '|', '(']).next() == Some("flock")
-}
-
-fn is_nonblocking(option: &str) -> bool {
-    match option.strip_prefix("--") {
-        Some(name) => ["nb", "nonblock", "nonblocking"].contains(&name),
-        None => option.contains('n'),
-    }
+        .any(|call| call.file == file && call.is_nonblocking)
 }
 
 fn key_of(job: &JobLine<'_>) -> Option<String> {

@@ -264,6 +264,7 @@ fn only_a_frequent_entry_with_flock_n_is_advised_to_skip() {
         ("*/5 * * * * flock /l /opt/job -n", false),
         ("*/5 * * * * flock -w 9 /l /opt/job", false),
         ("*/5 * * * * flock -n /own flock /l /opt/job", false),
+        ("*/5 * * * * flock -n /l.own flock /l /opt/job", false),
         ("0 * * * * flock -n /l /opt/job", false),
     ] {
         let advice = advice_on(&format!("{dump}{entry}\n"));
