@@ -71,8 +71,17 @@ impl HistoryTable {
             format_duration(entry.held),
             outcome_label(entry),
             command_cell(entry.kind, &entry.claimant),
-            reason_or_note(entry).unwrap_or_default(),
+            self.note_cell(entry),
         ]
+    }
+
+    fn note_cell(&self, entry: &Entry) -> String {
+        let note = reason_or_note(entry).unwrap_or_default();
+        // A terminal names the person below the row, together with the due time.
+        if self.screen.is_some() && entry.by_hand_note() == Some(&note) {
+            return String::new();
+        }
+        note
     }
 
     /// Returns the holder. If that is too long for the screen, the user goes first, and then the

@@ -16,7 +16,7 @@ fn with_sudo(fleet: &Fleet, words: &str) -> Dblock {
 }
 
 fn in_terminal(fleet: &Fleet, words: &str) -> Dblock {
-    let line = quoted(&format!("stty cols 80 rows 50; dblock {words}"));
+    let line = quoted(&format!("stty cols 160 rows 50; dblock {words}"));
     let call = fleet.shell(&format!("script -qec {line} /dev/null"));
     call.env("SUDO_USER", "alice")
 }
@@ -131,4 +131,8 @@ fn a_terminal_shows_the_person_and_the_due_time_only_below_a_run_by_hand() {
             "  by hand: alice"
         ]
     );
+
+    // The terminal is wide enough for the column of notes, which must not repeat the person.
+    assert!(history.text().contains("mine"));
+    assert_eq!(history.text().matches("alice").count(), remarks.len());
 }
