@@ -68,5 +68,8 @@ jobs:
         with:
           init-shell: none
           post-cleanup: none
+      # tests/long also runs the tests as an ordinary user, to whom Ubuntu's kernel denies namespaces.
+      - if: matrix.part == 'long'
+        run: sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - if: matrix.part == 'long'
         run: ${{ runner.arch == 'X64' && 'tests/long' || 'tests/run --long' }}
