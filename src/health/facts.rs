@@ -241,6 +241,11 @@ impl<'a> Facts<'a> {
         self.schedule?.job.host_of_at_most_once_run()
     }
 
+    /// Returns the next due time if a move has left no way to rerun the job before then.
+    pub(super) fn next_run_if_move_prevents_rerun(&self) -> Option<StoreTime> {
+        self.schedule?.job.next_run_if_move_prevents_rerun()
+    }
+
     /// Returns whether the job has `--at-most-once`, or its last run had it.
     pub(super) fn is_at_most_once(&self) -> bool {
         self.past.details.has_at_most_once()

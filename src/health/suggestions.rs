@@ -117,6 +117,10 @@ fn run_crontab_line(facts: Facts<'_>, how: &str) -> String {
 
 /// Returns the step that runs a job which no host has tried to start.
 pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
+    if facts.next_run_if_move_prevents_rerun().is_some() {
+        return None;
+    }
+
     let who = facts.last_runner()?;
     let command = rerun_command(facts, who, false)?;
     let mut remarks = vec![format!("as {}", who.user)];
@@ -236,6 +240,15 @@ impl<'a> Rerun<'a> {
         }
         if let Some(step) = advice_if_key_is_busy(facts, kind) {
             return Diagnosis::new(kind, headline, &step);
+        }
+        if let Some(next) = facts.next_run_if_move_prevents_rerun() {
+            let step = format!(
+                "fix the cause before the next run at {}; the job was moved, and --at-most-once \
+                 refuses its crontab line until then",
+                facts.format_time(next)
+            );
+            return Diagnosis::new(kind, headline, &step)
+                .with_card_command("dismiss", resolve_command(facts));
         }
 
         let command = self.who.and_then(|who| rerun_command(facts, who, false));

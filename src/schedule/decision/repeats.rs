@@ -152,10 +152,8 @@ impl ScheduledJob {
             return None;
         }
 
-        let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
-        let mut start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
         // The answer decides which rerun a person is offered.
-        start.trigger = Trigger::Terminal;
+        let start = self.start_by_hand()?;
         if self.has_recorded_success(&start) {
             return None;
         }
@@ -171,6 +169,14 @@ impl ScheduledJob {
         // The job may have got the option only after its run had begun.
         let run = self.records.run_for(&start)?;
         (run.had_job && self.is_at_most_once()).then_some(run.job.host)
+    }
+
+    /// Returns the invocation that a person would make now by pasting the stored cron expression.
+    pub(super) fn start_by_hand(&self) -> Option<ScheduledStart> {
+        let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
+        let mut start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
+        start.trigger = Trigger::Terminal;
+        Some(start)
     }
 
     /// Like [`Self::host_of_at_most_once_run`], for the due times of a gap.

@@ -7,6 +7,7 @@
 use super::due::{ScheduledStart, distance};
 use super::job::ScheduledJob;
 use crate::records::Stamp;
+use crate::system::moment::StoreTime;
 
 /// A run at the job's old times that counts for its new ones, or the other way round.
 #[derive(Clone, Debug)]
@@ -40,6 +41,21 @@ impl ScheduledJob {
         let mut due_times = self.records.due_times().iter();
         let is_done = due_times.any(|record| record.stamp == run.stamp && record.is_done());
         (is_done && self.records.resolution.is_none()).then_some(run)
+    }
+
+    /// Returns the next due time if a move has left no way to rerun the job before then.
+    ///
+    /// Say the invoices fail on 1 March, and are moved to the 5th. Until then a pasted line is for
+    /// 5 February, which shares the success of 1 February.
+    pub(crate) fn next_run_if_move_prevents_rerun(&self) -> Option<StoreTime> {
+        let pasted = self.start_by_hand()?;
+        self.shared_success(&pasted)?;
+
+        let next = ScheduledStart::starting_at(self.every(), pasted.next);
+        if self.shared_run(&next).is_some() {
+            return None;
+        }
+        Some(next.due_at.taken_as_store_time())
     }
 
     fn last_begun_run(&self) -> Option<SharedRun> {

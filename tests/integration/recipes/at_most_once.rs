@@ -182,6 +182,39 @@ fn a_move_after_both_times_gives_each_month_one_run() {
 }
 
 #[test]
+fn status_offers_no_rerun_that_a_move_has_made_impossible() {
+    for has_failed in [true, false] {
+        let site = Site::with_entry();
+        let mut expected = vec!["2027-01-01"];
+        site.at("2027-01-01 06:00").cron().run().code(0);
+        if has_failed {
+            let failing = site.at("2027-02-01 06:00").cron().env("STATUS", "1");
+            failing.run().code(1);
+            expected.push("2027-02-01");
+        }
+
+        site.write_crontab(&site.entry().replacen("0 6 1", "0 6 5", 1));
+        site.at("2027-02-02 10:00")
+            .follow("dblock crontab --install");
+        let card = site.call("dblock status invoices").run();
+        assert!(!card.text().contains("dblock run"), "{card:?}");
+        assert_eq!(
+            card.text().contains("before the next run at Fri"),
+            has_failed,
+            "{card:?}"
+        );
+
+        // It would be for 5 January, and send that month's invoices again.
+        site.follow(&cron_command(&site.entry()));
+        site.assert_healthy(false);
+
+        site.at("2027-02-05 06:00").cron().run().code(0);
+        expected.push("2027-02-05");
+        assert_eq!(site.runs(), expected);
+    }
+}
+
+#[test]
 fn making_up_an_earlier_run_does_not_hide_the_latest_failure() {
     let site = Site::with_crontab(
         "0 6 * * * dblock run --every '0 6 * * *' --key charges --at-most-once -- /opt/charge.sh",
