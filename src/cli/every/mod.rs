@@ -69,13 +69,13 @@ mod tests {
     use super::*;
     use crate::system::moment::HostTime;
 
-    /// Returns the first due times of a schedule, as `due_times.txt` has them.
-    fn first_due_times(text: &str, count: usize) -> String {
+    /// Returns the first due times of a schedule from a year on, as `due_times.txt` has them.
+    fn first_due_times(text: &str, year: i16, count: usize) -> String {
         let Ok(Every::Calendar(calendar)) = parse_every(text) else {
             return "refused".to_owned();
         };
         let calendar = calendar.with_default_zone(&TimeZone::UTC);
-        let start: Timestamp = "2027-01-01T00:00Z".parse().expect("a time");
+        let start: Timestamp = format!("{year}-01-01T00:00Z").parse().expect("a time");
 
         let mut time = HostTime::from_unix_millis(start.as_millisecond());
         let mut times = Vec::new();
@@ -88,28 +88,38 @@ mod tests {
             times.push(
                 due.strftime("%Y-%m-%d %H:%M")
                     .to_string()
-                    .replace("2027-", ""),
+                    .replace(&format!("{year}-"), ""),
             );
         }
         times.join(", ")
     }
 
-    /// An update of croner or jiff can change these.
-    #[test]
-    fn each_form_of_a_schedule_keeps_its_due_times() {
-        let samples = include_str!("due_times.txt")
+    #[track_caller]
+    fn assert_due_times(table: &str, year: i16) {
+        let samples = table
             .lines()
             .filter(|line| !line.is_empty() && !line.starts_with('#'));
 
         let mut changes = Vec::new();
         for sample in samples {
             let (text, expected) = sample.split_once("| ").expect(sample);
-            let found = first_due_times(text.trim(), expected.split(',').count());
+            let found = first_due_times(text.trim(), year, expected.split(',').count());
             if found != expected {
                 changes.push(format!("{sample}\n    is now {found}"));
             }
         }
         assert!(changes.is_empty(), "{}", changes.join("\n"));
+    }
+
+    /// An update of croner or jiff can change these.
+    #[test]
+    fn each_form_of_a_schedule_keeps_its_due_times() {
+        assert_due_times(include_str!("due_times.txt"), 2027);
+    }
+
+    #[test]
+    fn a_schedule_keeps_its_due_times_when_the_clocks_change() {
+        assert_due_times(include_str!("clock_changes.txt"), 2021);
     }
 
     #[test]
