@@ -286,7 +286,9 @@ fn tls_verifies_the_server() {
     unknown.code(78).one_line(&["unknown authority", "ssl-ca"]);
     let known = format!("{url}&ssl-ca={}", path("ca.pem"));
     let nameless = answered(&known).code(78);
-    nameless.one_line(&["requires a client certificate", "ssl.clientAuth=none"]);
+    // Java 17.0.15 answers with bad_certificate, and 17.0.21 only with handshake_failure, for which
+    // dblock lists other causes too.
+    nameless.one_line(&["requires a client certificate", "set ssl-cert and ssl-key"]);
     let named = format!("{known}&ssl-cert={}", path("own.pem"));
     answered(&named).code(0);
 }
