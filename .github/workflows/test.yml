@@ -26,7 +26,8 @@ jobs:
           - { runner: ubuntu-24.04-arm, part: lints }
           - { runner: ubuntu-24.04-arm, part: compat }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    # A private repository's runners have only two cores.
+    timeout-minutes: ${{ inputs.long && 180 || 90 }}
     # The tests take their servers from Debian. As the runner's own user, they would skip
     # everything that mounts, switches users or creates namespaces.
     container:
