@@ -17,5 +17,6 @@ pub(super) const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat 
 
 /// Returns whether a list of words, with spaces between them, has this one.
 pub(crate) fn is_among(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|known| known == word)
+    // Most words are in no list, and a search is much faster than splitting it.
+    list.contains(word) && list.split_ascii_whitespace().any(|known| known == word)
 }
