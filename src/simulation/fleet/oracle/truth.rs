@@ -1,5 +1,6 @@
 //! The log of one job, and the questions that several rules ask about it.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::simulation::fleet::cron::DueTime;
@@ -27,6 +28,8 @@ pub(super) struct Truth<'a> {
     pub blocks: Vec<&'a Block>,
     pub notifications: Vec<&'a Notification>,
     pub mails: Vec<(&'a Mail, &'a Start)>,
+    /// Kept because the rules search it for each due time in each round of alerts.
+    dealt_with_at: BTreeSet<i64>,
 }
 
 impl<'a> Truth<'a> {
@@ -37,7 +40,7 @@ impl<'a> Truth<'a> {
             _ => None,
         };
         let is_own = |it: &&Notification| it.key.as_ref() == Some(&job.key);
-        Self {
+        let mut truth = Self {
             scenario,
             log,
             number,
@@ -48,7 +51,10 @@ impl<'a> Truth<'a> {
             blocks: log.blocks.iter().filter(|it| it.job == number).collect(),
             notifications: log.notifications.iter().filter(is_own).collect(),
             mails: log.mails.iter().filter_map(with_start).collect(),
-        }
+            dealt_with_at: BTreeSet::new(),
+        };
+        truth.dealt_with_at = truth.moments_dealt_with();
+        truth
     }
 
     /// Returns the runs of the job itself for a due time.
@@ -127,9 +133,9 @@ impl<'a> Truth<'a> {
         // docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are
         // close, as an edited entry and its former self do.
         let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
-        let is_of_other_line = self.dues.iter().all(|it| it.at != run.due);
+        let is_of_other_line = || self.dues.iter().all(|it| it.at != run.due);
         let may_be_shared =
-            self.job.is_interval || is_of_other_line || self.dues.iter().any(is_edited);
+            || self.job.is_interval || is_of_other_line() || self.dues.iter().any(is_edited);
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
         // docs/reference/run.md#overdue-jobs-and-missed-runs: after a success, even without
         // --every, a job is no longer overdue. An interval then counts from the end of that run.
@@ -138,8 +144,8 @@ impl<'a> Truth<'a> {
             || (self.job.is_interval && is_in_pause)
             || (!self.job.is_interval && run.due > due.at && is_near(run.due))
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
-        self.is_success_of_job(run)
-            && (run.due == due.at || has_ended_in_period || (may_be_shared && is_close))
+        (run.due == due.at || has_ended_in_period || (is_close && may_be_shared()))
+            && self.is_success_of_job(run)
     }
 
     /// Returns whether a fast clock has run the job so early that its due time still needs a run.
@@ -244,12 +250,14 @@ impl<'a> Truth<'a> {
 
     /// Returns whether the job has succeeded, or a person has ended its trouble, within a span.
     pub(super) fn is_dealt_with_in(&self, span: Range<i64>) -> bool {
-        let by_person = self
-            .commands("resolve")
-            .chain(self.commands("retire"))
-            .map(|it| it.at);
-        let mut moments = self.successes().map(|run| run.life.end).chain(by_person);
-        moments.any(|at| (span.start..=span.end).contains(&at))
+        let first = self.dealt_with_at.range(span.start..).next();
+        first.is_some_and(|at| *at <= span.end)
+    }
+
+    fn moments_dealt_with(&self) -> BTreeSet<i64> {
+        let by_person = self.commands("resolve").chain(self.commands("retire"));
+        let successes = self.successes().map(|run| run.life.end);
+        successes.chain(by_person.map(|it| it.at)).collect()
     }
 
     /// Returns whether a due time and its grace have passed.
