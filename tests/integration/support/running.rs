@@ -146,10 +146,15 @@ impl Running {
     /// Does the same for a call that pauses on purpose.
     #[track_caller]
     pub(crate) fn wait_within(mut self, limit: Duration) -> Output {
-        let status = wait::within(limit, "dblock to end", || {
+        // Collecting the facts at each probe would take processor time from the other tests.
+        let ended = wait::poll(limit, || {
             let status = self.child.try_wait().expect("the child can be waited for");
-            status.ok_or_else(|| self.facts())
+            status.ok_or_else(String::new)
         });
+        let Ok(status) = ended else {
+            let facts = self.facts();
+            panic!("{TOO_SLOW}: waited {limit:?} for dblock to end; at last: {facts}")
+        };
         let took = self.began.elapsed();
         cleanup::forget(&self.child);
         let call = self.call.take().expect("the call has not been waited for");

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::case::Case;
 use super::{data, rows, shape};
 use crate::compat::fresh::Fresh;
-use crate::support::{PASSWORD, cleanup, wait};
+use crate::support::{PASSWORD, cleanup};
 
 /// The ages of old history in hours, on both sides of each default retention.
 const AGES: [u64; 6] = [3, 2 * 24, 40 * 24, 100 * 24, 1100 * 24, 3653 * 24];
@@ -77,11 +77,8 @@ impl Trial {
             .cwd(&home)
             .may_show_the_secret()
             .start();
-        wait::within(LIMIT, &case.name, || {
-            wait::check(!running.process().is_alive(), String::new())
-        });
         // dblock's output goes to the log, so anything here is a mistake in the script.
-        running.wait().quiet().code(0);
+        running.wait_within(LIMIT).quiet().code(0);
 
         let home_text = home.to_string_lossy();
         let portable = |text: &str| text.replace(&*home_text, "~");
