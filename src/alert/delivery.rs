@@ -177,10 +177,6 @@ impl Round {
         let outage = &self.memory.outage;
         let store_up = self.down_since.map(|down_since| StoreUp {
             down_since,
-            jobs: outage
-                .iter()
-                .flat_map(|outage| outage.affected_keys())
-                .collect(),
             unscheduled: outage
                 .iter()
                 .flat_map(|outage| outage.stopped_unscheduled_keys())

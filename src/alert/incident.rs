@@ -307,10 +307,14 @@ impl Incident<'_> {
         }
         self.entry.close_incident();
 
-        let sent_at = self.entry.sent_at();
+        // A host that seemed dead may only have been cut off, and have recorded an earlier success since.
+        let may_be_recorded_late = from == DiagnosisKind::HostDied.name()
+            && self.facts.schedule.is_some()
+            && !self.facts.is_due();
+        let is_news = may_be_recorded_late || self.has_succeeded_since_last_message();
         self.notifications.push(Notification::Recovered {
             from,
-            success: self.facts.last_success().filter(|run| run.at >= sent_at),
+            success: self.facts.last_success().filter(|_| is_news),
             is_service_up: self.facts.is_service_up(),
             resolution: self.resolution_since_last_message(),
         });

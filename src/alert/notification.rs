@@ -52,8 +52,6 @@ impl StoreDown {
 /// The end of an outage, which is only information.
 pub(crate) struct StoreUp<'a> {
     pub down_since: HostTime,
-    /// The keys whose jobs the outage has kept from running, or has stopped.
-    pub jobs: Vec<&'a str>,
     /// The keys without a schedule whose runs the outage has stopped. This may be the only message
     /// about those runs.
     pub unscheduled: Vec<&'a str>,

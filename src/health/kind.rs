@@ -126,7 +126,7 @@ impl DiagnosisKind {
         let (name, gravity, symptom, alerting, severity, may_be_warning, quotes_output) = match self {
             Self::Down     => ("DOWN",      Fault,      Other,     Always,      Critical, false, true),
             Self::Stuck    => ("STUCK",     Fault,      Other,     Always,      Critical, true,  false),
-            Self::HostDied => ("HOST DIED", Fault,      FailedRun, Always,      Critical, false, false),
+            Self::HostDied => ("HOST DIED", Fault,      FailedRun, Always,      Critical, true,  false),
             Self::Mismatch => ("MISMATCH",  Fault,      Other,     IfConfirmed, Warning,  false, false),
             Self::NotTried => ("NOT TRIED", Fault,      NoRun,     Always,      Critical, false, false),
             Self::Failing  => ("FAILING",   Fault,      FailedRun, Always,      Critical, true,  true),

@@ -131,6 +131,10 @@ pub struct Entry {
     /// Time from the grant to the end.
     #[doc(hidden)]
     pub held: Duration,
+    /// How long ago the run has ended when the entry is sent. A success may have to wait for hours
+    /// until the store is back. The store subtracts this from its own time.
+    #[doc(hidden)]
+    pub age: Duration,
     /// Number of renewals.
     #[doc(hidden)]
     pub renewals: u64,
@@ -162,6 +166,7 @@ impl Entry {
             reason: None,
             waited: None,
             held: Duration::ZERO,
+            age: Duration::ZERO,
             renewals: 0,
             every: None,
             acquired_at: None,
@@ -326,6 +331,11 @@ impl Entry {
     /// Returns [`Self::acquired_at`] as a `StoreTime`.
     pub(crate) fn grant_time(&self) -> Option<StoreTime> {
         self.acquired_at.map(StoreTime::from_unix_millis)
+    }
+
+    /// Returns how long ago the lease was granted when the entry is sent.
+    pub(crate) fn time_since_grant(&self) -> Duration {
+        self.held.saturating_add(self.age)
     }
 
     /// Returns [`Self::ended_at`] as a `StoreTime`.

@@ -18,11 +18,17 @@ pub(crate) struct TimeLimit {
 }
 
 impl TimeLimit {
-    /// The limit of a run that is never too long. It is stored as the highest value, about 96 years.
+    /// The limit of a run directly inside a scheduled job, which is never too long. It is stored as the
+    /// highest value, about 96 years.
     pub(crate) const UNLIMITED: Self = Self {
         duration: Duration::MAX,
         is_own: true,
     };
+
+    /// Returns whether this is [`Self::UNLIMITED`], also after it has been stored.
+    pub(crate) fn is_unlimited(self) -> bool {
+        self.to_byte() == Self::UNLIMITED.to_byte()
+    }
 
     /// Returns the byte. It is neither 0 nor 0x80, which stand for no limit.
     pub(super) fn to_byte(self) -> u8 {

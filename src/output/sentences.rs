@@ -69,6 +69,13 @@ pub(crate) fn explain_skip(
             );
             explain_not_run(key, start, why)
         }
+        SkipReason::BeforeDeclaration => {
+            let why = problem!(
+                "the job was declared after that time, so it may already have run without dblock",
+                "if it has not, add --trigger manual to run it now"
+            );
+            explain_not_run(key, start, why)
+        }
         SkipReason::Retired => {
             problem!("this run was skipped because \"{key}\" was retired while it was waiting")
         }

@@ -18,7 +18,7 @@ pub(crate) fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let Some(period) = entry.every.or(stored_period(rows, entry)) else {
         return;
     };
-    let mut row = ScheduleRow::after_run(rows, entry, now);
+    let mut row = ScheduleRow::after_run(rows, entry, now.store_time() - entry.age, now);
     row.set_period(period);
 
     let mut note = row.note();

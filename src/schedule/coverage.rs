@@ -113,7 +113,7 @@ impl ScheduleState {
     /// delayed.
     fn clamp_start_to_store_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
         let waited = entry.waited.unwrap_or_default();
-        let latest = (self.job.now - entry.held - waited).taken_as_host_time();
+        let latest = (self.job.now - entry.time_since_grant() - waited).taken_as_host_time();
         if start.is_interval() && start.started > latest {
             return start.rescheduled(start.every.clone(), latest);
         }

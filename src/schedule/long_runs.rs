@@ -89,7 +89,8 @@ impl ScheduleState {
             overrun.count = overrun.count.saturating_sub(1);
         }
 
-        let now = self.job.now.taken_as_host_time();
+        let ended = self.job.now - entry.age;
+        let now = ended.taken_as_host_time();
         // Cron follows the time of day, which may have been stepped during the run. For an interval
         // job, use the store's clock, because the host's is unchecked.
         let began = match entry.waited {
@@ -115,7 +116,7 @@ impl ScheduleState {
         let is_expected = expects_overrun(start, entry, now.since(began));
         Some(Overrun {
             count: count_before.saturating_add(count),
-            ended: self.job.now,
+            ended,
             open: Some(last),
             skipped: if is_expected { None } else { Some(first) },
         })
@@ -139,7 +140,10 @@ fn expects_overrun(start: &ScheduledStart, run: &Entry, duration: Duration) -> b
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::fixtures::{TestKey, at, hourly, interval, lease, start_of_line};
+    use crate::schedule::fixtures::{
+        TestKey, at, exited, hourly, interval, lease, now, start_of_line,
+    };
+    use crate::schedule::{record_run_end, record_unscheduled_run_end};
 
     #[test]
     fn a_long_success_is_remembered_for_eight_days_however_slowly_the_runs_get_shorter() {
@@ -159,6 +163,29 @@ mod tests {
         }
         assert_eq!(run(8 * 24, 5), Some(45 * MINUTE));
         assert_eq!(run(9 * 24, 5), Some(5 * MINUTE));
+    }
+
+    #[test]
+    fn a_long_success_of_another_command_is_not_remembered() {
+        let mut key = TestKey::with_successes(&[60]);
+        let mut migration = exited(&lease(2, 30), 0);
+        migration.claimant.command = "migrate".into();
+        record_unscheduled_run_end(&mut key.rows, &migration, now(100));
+        assert_eq!(key.state(100).longest_success(), Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn due_times_that_pass_before_a_success_can_be_recorded_are_missed() {
+        let mut key = TestKey::default();
+        let mut entry = exited(&lease(1, 5), 0);
+        entry.age = 70 * MINUTE;
+        key.arrive(&hourly(60));
+        record_run_end(&mut key.rows, &entry, &hourly(60), now(135));
+
+        let state = key.state(135);
+        assert_eq!(state.job.last_success(), Some(("web-1", at(65))));
+        assert_eq!(state.job.first_open_due_time(), at(120));
+        assert!(state.overrun().is_none());
     }
 
     #[test]

@@ -142,7 +142,9 @@ mod commands {
     mod many_jobs;
     mod mismatches;
     mod month;
+    mod new_jobs;
     mod once_only;
+    mod other_runs;
     mod patterns;
     mod pauses;
     mod prefer;

@@ -102,10 +102,6 @@ impl Outage {
         self
     }
 
-    pub(in crate::alert) fn affected_keys(&self) -> impl Iterator<Item = &str> {
-        self.jobs.iter().map(String::as_str)
-    }
-
     pub(in crate::alert) fn stopped_unscheduled_keys(&self) -> impl Iterator<Item = &str> {
         self.unscheduled.iter().map(String::as_str)
     }

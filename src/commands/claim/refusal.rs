@@ -36,7 +36,7 @@ pub(in crate::commands) struct Refused {
 pub(in crate::commands) enum RefusalKind {
     Busy,
     Served,
-    /// Served, but not provably the same job for the same due time.
+    /// Skipped, although nothing proves that the job has run for this due time.
     Dropped,
     /// Busy, but not worth an email from cron: an earlier run is still going, or another start has
     /// already reported the block or the hung run.
@@ -254,6 +254,7 @@ impl Refused {
             | SkipReason::Running
             | SkipReason::Resolved { .. }
             | SkipReason::Retired => (RefusalKind::Served, Exit::SUCCESS),
+            SkipReason::BeforeDeclaration => (RefusalKind::Dropped, Exit::SUCCESS),
             SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
             SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
             SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {

@@ -1,5 +1,6 @@
 //! `dblock history`: past leases and how they ended. Read-only.
 
+mod follow;
 mod footer;
 mod reader;
 mod summary;
@@ -8,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use anyhow::{Context, Error};
+use anyhow::Error;
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
 use self::reader::{Matches, Scope};
@@ -20,15 +21,11 @@ use crate::exit::Exit;
 use crate::lock::{Ends, Entry, Grant, Key, Query, Skips};
 use crate::output::{self, JsonArray, ProgressLine};
 use crate::store::RunContext;
-use crate::system::clock::{self, Tick};
+use crate::system::clock;
 use crate::system::moment::HostTime;
-use crate::system::signals::Interrupt;
 use crate::views::history::{self as view, HistoryChart, HistoryTable};
 use crate::views::{Details, HistoryRow, SkipsRow};
 
-const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
-/// How late an entry may become visible, because a commit can be delayed.
-const MAX_COMMIT_DELAY: Duration = Duration::from_secs(60);
 /// Longer lists are read twice instead of being kept in memory.
 const MAX_ENTRIES_IN_MEMORY: u32 = 5000;
 /// The limit for queries whose rows are all needed at once.
@@ -55,7 +52,7 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
     };
 
     let result = if args.follow {
-        follow(session, args, &query, from)
+        follow::follow(session, args, &query, from)
     } else if args.summary {
         summary::print_summary(session, &query, lookback(&query, from), args.json)
     } else if wants_chart(args) {
@@ -315,95 +312,4 @@ fn runs_asked_to_stop(session: &mut Session, runs: &[Grant]) -> Result<HashSet<G
         .filter(|(_, context)| context.details.stopped_by.is_some())
         .map(|(grant, _)| grant)
         .collect())
-}
-
-/// Prints one line for each entry, then polls for new ones.
-fn follow(
-    session: Session,
-    args: &HistoryArgs,
-    query: &Query,
-    from: HostTime,
-) -> Result<(), Error> {
-    let interrupt = Interrupt::install().context("cannot install a signal handler")?;
-    let mut session = session.without_retries()?;
-
-    let mut last_poll = clock::now();
-    // Recent entries that the first query excludes must not show up as new.
-    let recent = reader::read_unpaged(
-        session.store()?,
-        &query_for_entries_since(last_poll, query),
-        scope(args),
-    )?;
-    let mut known: HashSet<Grant> = grants_of(&recent).collect();
-
-    let matches = Matches::search(
-        &mut session,
-        query,
-        scope(args),
-        from,
-        MAX_ENTRIES_IN_MEMORY,
-        |page| {
-            // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
-            // ones.
-            if known.len() < recent.len() + MAX_ENTRIES_IN_MEMORY as usize {
-                known.extend(grants_of(page));
-            }
-        },
-    )?;
-    matches.for_each_page(&mut session, |session, entries| {
-        print_lines(session, args, entries)
-    })?;
-
-    let mut is_failing = false;
-    while !interrupt.wait(FOLLOW_INTERVAL) {
-        let this_poll = clock::now();
-        let answer = reader::read_unpaged(
-            session.store()?,
-            &query_for_entries_since(last_poll, query),
-            scope(args),
-        );
-        match answer {
-            Ok(mut entries) => {
-                session.warn_of_replica();
-                last_poll = this_poll;
-                is_failing = false;
-
-                let printed = std::mem::replace(&mut known, grants_of(&entries).collect());
-                entries.retain(|entry| !printed.contains(&entry.grant));
-                print_lines(&mut session, args, &entries)?;
-            }
-            // Keep polling: the user wants to see the database come back.
-            Err(_) if is_failing => {}
-            Err(error) => {
-                session.console.warn(&error);
-                is_failing = true;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Selects the entries that ended since `poll`, or up to [`MAX_COMMIT_DELAY`] before it.
-fn query_for_entries_since(poll: Tick, query: &Query) -> Query {
-    Query {
-        since: Some(clock::now() - poll + MAX_COMMIT_DELAY),
-        limit: BULK_LIMIT,
-        ..query.clone()
-    }
-}
-
-fn print_lines(session: &mut Session, args: &HistoryArgs, entries: &[Entry]) -> Result<(), Error> {
-    let quoted = if args.json { entries } else { &[] };
-    // A database that has just gone away must not end the watch.
-    let details = read_details(session, quoted).unwrap_or_default();
-
-    for entry in entries {
-        let line = if args.json {
-            output::json_line(&HistoryRow::new(entry, &details))?
-        } else {
-            view::history_line(entry)
-        };
-        output::print_or_fail(&line)?;
-    }
-    Ok(())
 }

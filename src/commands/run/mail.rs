@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use crate::commands::claim::refusal::Refused;
 use crate::commands::local::daily_mail::{DailyMail, MailRole, REMARK};
+use crate::commands::local::state_file::StateFile;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
 use crate::lock::Key;
-use crate::schedule::ScheduledStart;
+use crate::schedule::{ScheduledStart, SkipReason};
 use crate::store::Endpoint;
 use crate::system::clock;
 
@@ -21,6 +22,8 @@ pub(super) struct RunMail {
     program: DailyMail,
     /// A service sends itself into the background.
     pub(super) daemon: DailyMail,
+    /// The last due time that this host has skipped because the job was declared later.
+    skipped_due_time: StateFile,
 }
 
 impl RunMail {
@@ -29,6 +32,11 @@ impl RunMail {
             store: DailyMail::for_key("dblock-outage", key, store, host),
             program: DailyMail::for_key("dblock-not-started", key, store, host),
             daemon: DailyMail::for_key("dblock-daemon", key, store, host),
+            skipped_due_time: StateFile::new(
+                "dblock-declared",
+                host,
+                &[format!("{} {key}", store.identity())],
+            ),
         }
     }
 
@@ -47,11 +55,25 @@ impl RunMail {
                 .claim_mail_role(clock::host_time(), Duration::ZERO),
             // An interrupted wait, as in a shutdown, does not show that the outage is over.
             (Refusal::Interrupted(_), _) => None,
+            (Refusal::Skipped(SkipReason::BeforeDeclaration, _), Some(start)) => {
+                self.store.reset();
+                self.role_for_skipped_due_time(start)
+            }
             _ => {
                 self.store.reset();
                 None
             }
         }
+    }
+
+    /// An hourly entry meets the same due time for up to a month, and says so only once.
+    fn role_for_skipped_due_time(&self, start: &ScheduledStart) -> Option<MailRole> {
+        let due = start.due_at.unix_millis();
+        if self.skipped_due_time.read(|text| text.parse().ok()) == Some(due) {
+            return Some(MailRole::StaysSilent);
+        }
+        self.skipped_due_time.write(&due.to_string());
+        None
     }
 
     /// Like `role_for_refusal`, for a start that got the lock. Call this after the release, because a hung
@@ -67,6 +89,9 @@ impl RunMail {
         }
 
         let start = start?;
+        if start.is_for_at_most_once_job() {
+            self.skipped_due_time.remove();
+        }
         if let Outcome::NotStarted(_) = outcome {
             return self.program.claim_mail_role(start.started, start.period());
         }

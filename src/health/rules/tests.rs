@@ -3,7 +3,7 @@ use std::collections::HashMap;
 use super::*;
 use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
-use crate::lock::{Claimant, Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
+use crate::lock::{Key, Now, Owner, Token, Waiter};
 use crate::output::text::format_time_with_zone;
 use crate::schedule::{
     self, CheckIn, DeclaredJob, Declarer, Every, JobEndCause, ScheduledStart, Stage,

@@ -27,7 +27,7 @@ pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
 const MAX_EARLY_START: Duration = Duration::from_secs(50);
 
 /// How far apart two lines for one key may be and still share a run. `--grace` overrides this.
-pub(in crate::schedule) const MAX_STAGGER: Duration = Duration::from_secs(1800);
+const MAX_STAGGER: Duration = Duration::from_secs(1800);
 
 /// The part of `--wait` that an invocation reserves for getting the lock, and never spends waiting
 /// for preferred hosts.

@@ -1,6 +1,6 @@
 //! Whether an invocation has to run its job. The reasons to skip are checked in this order: a
-//! retirement, a resolution or a success for the due time, no tries left, a run in progress, an earlier run under
-//! `--at-most-once`, and the end of `--wait`.
+//! retirement, a resolution or a success for the due time, a due time from before the job's declaration, no tries
+//! left, a run in progress, an earlier run under `--at-most-once`, and the end of `--wait`.
 
 use std::time::Duration;
 
@@ -48,6 +48,8 @@ pub(crate) enum SkipReason {
     },
     /// The job was retired after this invocation began.
     Retired,
+    /// The job has `--at-most-once`, and was first declared after this due time.
+    BeforeDeclaration,
 }
 
 impl SkipReason {
@@ -82,6 +84,7 @@ impl ScheduledJob {
 
         self.skip_for_resolution(start, waited)
             .or_else(|| self.skip_for_success(start, rows, waited))
+            .or_else(|| self.skip_for_later_declaration(start))
             .or_else(|| self.skip_for_exhausted_tries(start, rows))
             .or_else(|| self.skip_for_renewing_run(start, rows, waited))
             .or_else(|| self.skip_for_run_policy(start, rows, waited))
@@ -98,6 +101,25 @@ impl ScheduledJob {
         Some(SkipReason::Resolved {
             by: resolution.by.clone(),
         })
+    }
+
+    /// Keeps a new `--at-most-once` job from catching up on a run that plain cron has just made. Any
+    /// other job does catch up, because a run that is skipped here may be lost.
+    fn skip_for_later_declaration(&self, start: &ScheduledStart) -> Option<SkipReason> {
+        self.records.declaring_crontab()?;
+        let declared_at = self.records.declared_since()?;
+        let has_never_run = self.records.is_new() && self.records.last_run().is_none();
+        let is_protected = start.obeys_at_most_once() && !start.is_interval();
+        // A punctual start, or one that has been waiting for the store, may be overtaken by a deployment.
+        let is_catching_up = !start.trigger.is_manual()
+            && !start.is_near_due_time()
+            && start.admission.invoked_at > Some(declared_at);
+
+        let was_due_before = start.due_at.taken_as_store_time() < declared_at;
+        if has_never_run && is_protected && is_catching_up && was_due_before {
+            return Some(SkipReason::BeforeDeclaration);
+        }
+        None
     }
 
     /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the

@@ -114,6 +114,22 @@ fn a_host_that_keeps_the_old_time_is_reported_after_a_day() {
 }
 
 #[test]
+fn a_long_grace_does_not_hide_a_host_that_keeps_the_old_time() {
+    let mut fleet = Fleet::default();
+    for day in 1..=6 {
+        let new_hour = if day <= 3 { 2 } else { 5 };
+        for (host, hour) in [("web-3", 2), ("web-1", new_hour), ("web-2", new_hour)] {
+            let minute = day * DAY + hour * HOUR;
+            let mut start = start_of_line(host, &format!("0 {hour} * * *"), minute);
+            start.identity.host = host.into();
+            start.policy.grace = Some(std::time::Duration::from_secs(4 * 3600));
+            fleet.play(&start, minute);
+        }
+    }
+    fleet.assert_reported(&["web-3 stale"]);
+}
+
+#[test]
 fn a_rolling_deployment_and_its_rollback_are_quiet() {
     let mut fleet = Fleet::after_nights(3, &THREE);
     fleet.night(4, 2, &["web-2", "web-3"]);

@@ -311,6 +311,11 @@ pub trait History {
         Ok(Vec::new())
     }
 
+    /// Returns the time at which each key's last `count` entries begin. Keys with fewer are left out.
+    fn starts_of_last_entries(&mut self, _keys: &[Key], _count: u32) -> Result<HashMap<Key, i64>> {
+        Ok(HashMap::new())
+    }
+
     /// Counts the runs of these keys that ended no longer ago than `since`. Keys without any are
     /// left out.
     fn count_runs(&mut self, _keys: &[Key], _since: Duration) -> Result<HashMap<Key, RunCounts>> {

@@ -27,10 +27,11 @@ impl HistoryTables {
             self.entries.remove(place);
         }
         let mut entry = entry.clone();
+        let ended_at = now - std::mem::take(&mut entry.age).as_millis() as i64;
         entry
             .acquired_at
-            .get_or_insert(now - entry.held.as_millis() as i64);
-        entry.ended_at.get_or_insert(now);
+            .get_or_insert(ended_at - entry.held.as_millis() as i64);
+        entry.ended_at.get_or_insert(ended_at);
         let place = self
             .entries
             .partition_point(|old| old.ended_at <= entry.ended_at);

@@ -135,6 +135,7 @@ impl dyn Columns + '_ {
             every: None,
             acquired_at: self.optional_number("acquired_at")?,
             ended_at: Some(self.number("ended_at")?),
+            age: Duration::ZERO,
             reported_by_others: self.count("hearsay")? != 0,
         })
     }
@@ -272,11 +273,11 @@ impl Dialect {
         let waited = entry.waited.map(|waited| self.millis(waited));
         let acquired_at = match entry.acquired_at {
             Some(at) => at.to_string(),
-            None => self.time_ago_sql(entry.held),
+            None => self.time_ago_sql(entry.time_since_grant()),
         };
         let ended_at = match entry.ended_at {
             Some(at) => at.to_string(),
-            None => self.time_ago_sql(Duration::ZERO),
+            None => self.time_ago_sql(entry.age),
         };
 
         let mut columns = self.grant_columns(&entry.grant, entry.kind, &entry.claimant);

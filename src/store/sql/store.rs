@@ -329,6 +329,10 @@ impl<S: SqlStore> History for S {
         self.client().latest_entries(searches, ends, limit)
     }
 
+    fn starts_of_last_entries(&mut self, keys: &[Key], count: u32) -> Result<HashMap<Key, i64>> {
+        self.client().starts_of_last_entries(keys, count)
+    }
+
     fn count_runs(&mut self, keys: &[Key], since: Duration) -> Result<HashMap<Key, RunCounts>> {
         self.client().count_runs(keys, since)
     }

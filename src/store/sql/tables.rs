@@ -95,6 +95,26 @@ pub(crate) trait Tables {
         Ok(HistoryPage { entries, rest })
     }
 
+    /// See [`History::starts_of_last_entries`](crate::store::contract::History::starts_of_last_entries).
+    fn starts_of_last_entries(&mut self, keys: &[Key], count: u32) -> Result<HashMap<Key, i64>> {
+        let offset = count.saturating_sub(1);
+        let mut starts = HashMap::new();
+        for batch in keys.chunks(BATCH_SIZE) {
+            let queries: Vec<_> = batch
+                .chunks(1)
+                .map(|key| {
+                    let from = indexed_search_sql(self, key, &Query::default(), Span::ALL);
+                    let by_time = Self::SQL.order_by_time_sql(key, "DESC");
+                    format!(
+                        "SELECT lock_key, ended_at {from} ORDER BY {by_time} LIMIT 1 OFFSET {offset}"
+                    )
+                })
+                .collect();
+            starts.extend(self.select(&queries, |row| Ok((row.key()?, row.number("ended_at")?)))?);
+        }
+        Ok(starts)
+    }
+
     /// See [`History::count_runs`](crate::store::contract::History::count_runs).
     fn count_runs(&mut self, keys: &[Key], since: Duration) -> Result<HashMap<Key, RunCounts>> {
         let query = Query {

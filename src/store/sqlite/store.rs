@@ -365,6 +365,14 @@ impl History for SqliteStore {
         self.read(|tx| tx.latest_entries(searches, ends, limit))
     }
 
+    fn starts_of_last_entries(&mut self, keys: &[Key], count: u32) -> Result<HashMap<Key, i64>> {
+        self.read(|tx| {
+            // Without the index, each key would cost a search of the whole history.
+            let keys = if tx.file.is_indexed { keys } else { &[] };
+            tx.starts_of_last_entries(keys, count)
+        })
+    }
+
     fn count_runs(&mut self, keys: &[Key], since: Duration) -> Result<HashMap<Key, RunCounts>> {
         self.read(|tx| tx.count_runs(keys, since))
     }

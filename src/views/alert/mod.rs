@@ -41,16 +41,6 @@ pub(crate) struct Message {
 fn store_up_item(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
     let since = format_time_with_zone(up.down_since, now);
     let mut text = format!("{host} can use the store again after an outage that began at {since}");
-
-    let mut scheduled = up.jobs.clone();
-    scheduled.retain(|job| !up.unscheduled.contains(job));
-    if !scheduled.is_empty() {
-        let jobs = list_first_names(&scheduled);
-        text += &format!(
-            ". The outage held up {jobs}; you will be alerted about any missed runs, unless \
-             --grace covers them"
-        );
-    }
     if !up.unscheduled.is_empty() {
         let jobs = list_first_names(&up.unscheduled);
         text += &format!(". The outage stopped a run of {jobs}");

@@ -465,6 +465,7 @@ pub(super) mod tests {
             every: None,
             acquired_at: Some(from),
             ended_at: Some(to),
+            age: Duration::ZERO,
             reported_by_others: false,
         }
     }

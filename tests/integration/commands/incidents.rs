@@ -155,11 +155,7 @@ fn a_short_outage_is_not_blamed_for_the_holiday_before_it() {
     site.run("01-12 02:00", NIGHTLY);
     changes.extend(site.changes_on("web-1", "01-12 02:05"));
     let text = String::from_iter(changes.into_iter().map(|it| it.summary));
-    assert_says(
-        &text,
-        &["NOT TRIED", "3 due times"],
-        &["was down", "held up"],
-    );
+    assert_says(&text, &["NOT TRIED", "3 due times"], &["was down"]);
 }
 
 #[test]
@@ -194,7 +190,7 @@ fn the_end_of_an_outage_promises_no_message_for_runs_that_the_grace_allows_to_lo
     site.run("01-04 01:00", &line);
     site.outage("01-04 01:01", "01-04 01:05");
     let end = site.only("01-04 01:40", "store-up info");
-    assert_says(&end.summary, &["unless --grace covers them"], &[]);
+    assert_says(&end.summary, &[], &["alerted", "missed"]);
 
     site.run("01-04 01:45", &line);
     assert_eq!(site.kinds("01-04 01:50"), NOTHING);
@@ -210,7 +206,7 @@ fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_repo
     site.run("01-04 01:00", QUARTERLY);
     site.outage("01-04 01:01", "01-04 01:05");
     let end = site.only("01-04 01:40", "store-up info");
-    assert_says(&end.summary, &["held up job"], &[]);
+    assert_says(&end.summary, &["can use the store again"], &["job"]);
     site.run("01-04 01:45", QUARTERLY);
     let missed = site.only("01-04 01:50", "missed warning job");
     assert_says(&missed.summary, &["2 due times", "the store was down"], &[]);
@@ -288,7 +284,7 @@ fn an_outage_excuses_no_job_that_was_due_before_it() {
     assert_says(
         &changes[1].message,
         &["NOT TRIED", "cron is running"],
-        &["was down", "held up"],
+        &["was down"],
     );
 }
 
@@ -483,7 +479,7 @@ fn the_end_of_an_outage_calls_no_run_stopped_that_may_yet_renew_its_lease() {
     }
 
     let summary = end_of_outage_after("ttl_ms=100*ttl_ms", "gc");
-    assert_says(&summary, &["held up plain"], &["stopped"]);
+    assert_says(&summary, &["can use the store again"], &["stopped"]);
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
+use jiff::Timestamp;
+use nix::sys::signal::Signal::{SIGCONT, SIGINT, SIGKILL, SIGSTOP};
 
 use crate::support::fleet::{Fleet, due_half_a_day_ago};
 use crate::support::proxy::Proxy;
@@ -72,6 +73,15 @@ impl<'a> Hosts<'a> {
         standby.wait().code(0).quiet();
         assert_eq!(self.runs(), 1);
         self.fleet.dblock("status --check $K").code(0);
+
+        // The lease outlasted the job, and only then could the success be recorded.
+        let status = self.fleet.dblock("status --json --all $K").json();
+        let mut rows = status.as_array().expect("rows").iter();
+        let recorded = rows.find_map(|row| row["last_success_at"].as_str());
+        let recorded = recorded.unwrap_or_else(|| panic!("{status}"));
+        let ended: Timestamp = recorded.parse().expect("a time");
+        let ago = Timestamp::now().duration_since(ended).unsigned_abs();
+        assert!(ago >= TTL, "{status}");
     }
 }
 
@@ -217,4 +227,81 @@ fn a_terminal_says_why_dblock_keeps_running_and_ctrl_c_ends_that() {
     terminal.expect("could not be released");
     terminal.prompt();
     assert_eq!(terminal.status(), 0);
+}
+
+#[test]
+fn the_history_and_the_recovery_have_the_real_times_of_a_late_success() {
+    let fleet = Fleet::on(TestStore::on_one_server());
+    let hosts = Hosts::new(&fleet);
+    let (url, link) = through_a_proxy(&fleet);
+    let mut holder = hosts.start(&url);
+    let job = holder.job();
+
+    link.refuse();
+    hosts.gate.open();
+    wait::until("the job to end", || {
+        wait::check(!job.is_alive(), holder.facts())
+    });
+    let ended = Timestamp::now();
+    wait::until("the host to seem dead", || {
+        let status = fleet.dblock("status $K");
+        wait::check(
+            status.text().contains("HOST DIED"),
+            status.text().to_owned(),
+        )
+    });
+    let page = fleet.alerts();
+    assert!(page[0].contains("HOST DIED"), "{page:?}");
+
+    link.pass();
+    holder.wait_within(wait::LIMIT * 2).code(0);
+    let history = fleet.dblock("history --json $K").json();
+    let recorded = history[0]["ended_at"].as_str().expect("a time");
+    let recorded: Timestamp = recorded.parse().expect("a time");
+    assert!(recorded < ended + TTL / 2, "{history} after {ended}");
+    let recovery = fleet.alerts();
+    assert!(recovery[0].contains("The job succeeded at"), "{recovery:?}");
+}
+
+/// The entry is written by hand, because a real one would take over a minute to be this old.
+#[test]
+fn the_history_is_followed_although_a_success_is_recorded_half_an_hour_late() {
+    for has_successor in [false, true] {
+        let store = TestStore::on_one_server();
+        store.run("before").job("true").run().code(0);
+        let holder = store.run("late").args(["--ttl", "1h"]).hold("sleep 600");
+        holder.signal(SIGKILL);
+        holder.wait().signal(SIGKILL);
+        store.query("UPDATE dblock_lock SET acquired_at = acquired_at - INTERVAL 1 HOUR");
+        store.query(
+            "CREATE TABLE late AS SELECT token, owner_id, lock_key, slot, kind, host, pid, user_name, \
+             command, 'exited' AS outcome, 0 AS status, 1000 AS held_ms, 0 AS renewals, 0 AS hearsay, \
+             (SELECT max(ended_at) - 1800000 FROM dblock_history) AS ended_at \
+             FROM dblock_lock WHERE lock_key = 'late'",
+        );
+
+        let mut follow = store.dblock().args(["history", "--follow"]).start();
+        let mut printed = follow.lines(1).len();
+        if has_successor {
+            store.expire("late");
+            store.run("late").job("true").run().code(0);
+            printed = follow.lines(3).len();
+        }
+
+        let columns = "token, owner_id, lock_key, slot, kind, host, pid, user_name, command, \
+                       outcome, status, held_ms, renewals, hearsay, ended_at";
+        store.query(&format!(
+            "REPLACE INTO dblock_history ({columns}) SELECT {columns} FROM late"
+        ));
+        store.query("DELETE FROM dblock_lock WHERE lock_key = 'late'");
+        let line = follow.lines(printed + 1).remove(printed);
+        assert!(
+            line.contains("\"late\"") && !line.contains("expired"),
+            "{line}"
+        );
+
+        follow.signal(SIGINT);
+        let output = follow.wait().code(0);
+        assert_eq!(output.text().lines().count(), printed + 1, "{output:?}");
+    }
 }

@@ -151,6 +151,33 @@ fn the_crashes_of_a_service_are_searched_only_if_its_last_success_is_shown_on_ma
 }
 
 #[test]
+fn the_failures_of_a_plain_key_are_searched_in_full_only_on_request_on_mariadb() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    store.run("first").job("true").run().code(0);
+    store.run("sync").job("false").run().code(1);
+    let status = "CASE n WHEN 60000 THEN 0 ELSE 1 END";
+    add_entries(&store, 1..60_001, "'sync'", status);
+    store.query("ANALYZE TABLE dblock_history");
+    // The first round also reads a page of the last week's failures, whatever their keys.
+    let dblock = format!("XDG_STATE_HOME='{}' dblock", store.file("state").display());
+    store.shell(&format!("{dblock} alert")).run().code(0);
+
+    for command in ["alert", "status", "status sync; [ $? = 77 ]"] {
+        let rows = rows_read_by(&store, &format!("{dblock} {command}"));
+        assert!(rows < 30_000, "{command} reads {rows} rows");
+    }
+
+    for (command, words) in [
+        ("metrics sync", "dblock_last_success_timestamp_seconds{"),
+        ("status --check --max-age 1h sync", "last success: 20"),
+    ] {
+        let output = store.dblock().args(command.split(' ')).run();
+        assert!(output.text().contains(words), "{output:?}");
+    }
+}
+
+#[test]
 fn the_cost_follows_the_jobs_with_postgres() {
     let store = TestStore::postgres();
     let rows_read = || {

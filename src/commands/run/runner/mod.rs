@@ -463,9 +463,14 @@ impl<'a> Runner<'a> {
 
         let grant = self.record.grant.clone();
         let claimant = self.setup.claimant.clone();
+        let age = match self.gone_at {
+            Some(gone_at) if result.succeeded => clock::now() - gone_at,
+            _ => Duration::ZERO,
+        };
         Box::new(Entry {
             waited: Some(self.waited),
             held: self.time_held(),
+            age,
             renewals: self.renewals,
             ..result.history_entry(self.spec, outcome, grant, claimant)
         })

@@ -50,6 +50,7 @@ fn entry(grant: &Grant, ending: Ending, status: Option<u8>) -> Entry {
         every: None,
         acquired_at: None,
         ended_at: None,
+        age: Duration::ZERO,
         reported_by_others: false,
     }
 }
