@@ -333,6 +333,11 @@ impl Entry {
         self.acquired_at.map(StoreTime::from_unix_millis)
     }
 
+    /// Returns whether the entry has been held up for long enough to make its time of arrival misleading.
+    pub(crate) fn is_recorded_late(&self) -> bool {
+        self.age >= Duration::from_secs(5)
+    }
+
     /// Returns how long ago the lease was granted when the entry is sent.
     pub(crate) fn time_since_grant(&self) -> Duration {
         self.held.saturating_add(self.age)

@@ -18,7 +18,7 @@ pub(crate) fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let Some(period) = entry.every.or(stored_period(rows, entry)) else {
         return;
     };
-    let mut row = ScheduleRow::after_run(rows, entry, now.store_time() - entry.age, now);
+    let mut row = ScheduleRow::after_run(rows, entry, now);
     row.set_period(period);
 
     let mut note = row.note();
@@ -26,6 +26,9 @@ pub(crate) fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let is_later_run = entry.grant.token.0 > note.token;
     if entry.succeeded() && is_later_run && note.due.is_some() {
         note.done = true;
+        if note.has_late_success() {
+            note.clear_failure();
+        }
         row.set_note(note);
     }
 

@@ -30,10 +30,10 @@ pub(super) struct ScheduleNote {
     /// The host of that run, for stores without a history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) on: Option<String>,
-    /// The exit status of that run.
+    /// The exit status of that run. 0 without such a run marks a success that was recorded late.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) exit: Option<u8>,
-    /// How the last success of an interval job began. Versions before 0.3.0 drop it.
+    /// How the last success began, for an interval job or if it was recorded late. Versions before 0.3.0 drop it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) began: Option<SuccessBegin>,
 }
@@ -66,6 +66,14 @@ impl ScheduleNote {
         self.failed_at = None;
         self.on = None;
         self.exit = None;
+    }
+
+    pub(super) fn mark_success_as_late(&mut self) {
+        self.exit = Some(0);
+    }
+
+    pub(super) fn has_late_success(&self) -> bool {
+        self.exit == Some(0) && self.failed_at.is_none()
     }
 
     /// Returns the JSON, without `began` and then without the host if it would not fit into one column.

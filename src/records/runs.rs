@@ -155,6 +155,15 @@ impl JobRecords {
         })
     }
 
+    /// Returns the real end of the last success, if an outage has held up its record. The store dates a
+    /// success when it arrives.
+    pub(crate) fn end_of_late_success(&self) -> Option<StoreTime> {
+        if !self.note.has_late_success() {
+            return None;
+        }
+        Some(self.note.began?.granted + self.last_duration()?)
+    }
+
     pub(crate) fn set_success_begin(&mut self, begin: Option<SuccessBegin>) {
         self.note.began = begin;
     }
@@ -305,6 +314,9 @@ impl JobRecords {
             note.done = true;
             note.took = Some(to_millis(entry.held));
             note.clear_failure();
+            if entry.is_recorded_late() {
+                note.mark_success_as_late();
+            }
             self.journal.last_due = Some(due);
         } else {
             note.set_failure(now, &entry.claimant.host, entry.status);

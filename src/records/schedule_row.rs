@@ -37,17 +37,12 @@ impl ScheduleRow {
 
     /// Returns a key's row as the end of a run leaves it. A failure only makes sure that there is
     /// a row.
-    pub(crate) fn after_run(rows: &Rows, run: &Entry, ended: StoreTime, now: Now) -> Self {
-        let mut new = Self::blank(&run.grant.key, run.grant.token, now);
+    pub(crate) fn after_run(rows: &Rows, run: &Entry, now: Now) -> Self {
+        let new = Self::blank(&run.grant.key, run.grant.token, now);
         let stored = Self::read(rows);
         if !run.succeeded() {
             return stored.unwrap_or(new);
         }
-
-        // A success that is recorded late must not seem older than the one that it replaces.
-        let replaced = stored.as_ref().and_then(Self::last_success_or_creation);
-        let ended = replaced.map_or(ended, |at| at.max(ended));
-        new.0.acquired_at = Some(ended.min(now.store_time()).unix_millis());
         new.into_success(stored, &run.claimant.host)
     }
 
@@ -185,8 +180,7 @@ mod tests {
     #[test]
     fn a_failure_leaves_the_row_as_it_is() {
         let rows = stored_schedule();
-        let ScheduleRow(row) =
-            ScheduleRow::after_run(&rows, &run_that_exited_with(3), END.store_time(), END);
+        let ScheduleRow(row) = ScheduleRow::after_run(&rows, &run_that_exited_with(3), END);
         assert_eq!(row, rows[&SCHEDULE_SLOT]);
     }
 
@@ -194,7 +188,7 @@ mod tests {
     fn a_success_makes_a_new_row_with_the_same_times_and_note() {
         let rows = stored_schedule();
         let stored = &rows[&SCHEDULE_SLOT];
-        let row = ScheduleRow::after_run(&rows, &run_that_exited_with(0), END.store_time(), END);
+        let row = ScheduleRow::after_run(&rows, &run_that_exited_with(0), END);
         assert_eq!(row.last_success_host(), Some("web-1"));
         assert_eq!(row.last_success_or_creation(), Some(END.store_time()));
         assert_eq!(row.0.grant.token, Token(7));

@@ -89,8 +89,7 @@ impl ScheduleState {
             overrun.count = overrun.count.saturating_sub(1);
         }
 
-        let ended = self.job.now - entry.age;
-        let now = ended.taken_as_host_time();
+        let now = self.job.now.taken_as_host_time();
         // Cron follows the time of day, which may have been stepped during the run. For an interval
         // job, use the store's clock, because the host's is unchecked.
         let began = match entry.waited {
@@ -116,7 +115,7 @@ impl ScheduleState {
         let is_expected = expects_overrun(start, entry, now.since(began));
         Some(Overrun {
             count: count_before.saturating_add(count),
-            ended,
+            ended: self.job.now,
             open: Some(last),
             skipped: if is_expected { None } else { Some(first) },
         })
@@ -175,17 +174,17 @@ mod tests {
     }
 
     #[test]
-    fn due_times_that_pass_before_a_success_can_be_recorded_are_missed() {
-        let mut key = TestKey::default();
-        let mut entry = exited(&lease(1, 5), 0);
-        entry.age = 70 * MINUTE;
-        key.arrive(&hourly(60));
-        record_run_end(&mut key.rows, &entry, &hourly(60), now(135));
+    fn a_success_that_is_recorded_late_keeps_its_end_until_the_next_one() {
+        for start in [hourly, interval] {
+            let mut key = TestKey::default();
+            let mut late = exited(&lease(1, 5), 0);
+            late.age = 20 * MINUTE;
+            record_run_end(&mut key.rows, &late, &start(60), now(85));
+            assert_eq!(key.state(85).job.last_success(), Some(("web-1", at(65))));
 
-        let state = key.state(135);
-        assert_eq!(state.job.last_success(), Some(("web-1", at(65))));
-        assert_eq!(state.job.first_open_due_time(), at(120));
-        assert!(state.overrun().is_none());
+            record_unscheduled_run_end(&mut key.rows, &exited(&lease(2, 1), 0), now(90));
+            assert_eq!(key.state(90).job.last_success(), Some(("web-1", at(90))));
+        }
     }
 
     #[test]

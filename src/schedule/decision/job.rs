@@ -57,8 +57,9 @@ impl ScheduledJob {
 
     /// Returns the host of the last success, and its end.
     pub(crate) fn last_success(&self) -> Option<(&str, StoreTime)> {
-        let (host, at) = self.records.last_success.as_ref()?;
-        Some((host, *at))
+        let (host, recorded_at) = self.records.last_success.as_ref()?;
+        let end = self.records.end_of_late_success();
+        Some((host, end.unwrap_or(*recorded_at)))
     }
 
     /// Returns the host of the last success.

@@ -180,8 +180,8 @@ impl ScheduledJob {
             return None;
         };
 
-        let (host, ago) = match (self.last_host(), done_row) {
-            (Some(host), _) => (host.to_owned(), self.time_since_done_or_created()),
+        let (host, ago) = match (self.last_success(), done_row) {
+            (Some((host, at)), _) => (host.to_owned(), self.now.since(at)),
             (None, Some(row)) => (row.claimant.host.clone(), row.held),
             (None, None) => (String::new(), Duration::ZERO),
         };

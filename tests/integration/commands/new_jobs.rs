@@ -1,7 +1,10 @@
 //! The first due times of a job that has only just been declared or tried out.
 
-use crate::support::fleet::{Fleet, NIGHTLY, ran};
+use crate::support::fleet::{Fleet, ran};
 use crate::support::running::Running;
+
+/// 02:00 on these hosts. An hourly start cannot show which zone cron uses, so the schedule names it.
+const NIGHTLY: &str = "--every 'CRON_TZ=UTC 0 1 * * *'";
 
 /// Starts the job on a host that keeps its state files.
 fn start(fleet: &Fleet, options: &str) -> Running {
