@@ -311,7 +311,11 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         }
 
         let mut script = self.inline.text.to_owned();
-        for (span, text) in self.edits.into_iter().rev() {
+        for (span, mut text) in self.edits.into_iter().rev() {
+            // A span includes the blanks after a backslash-newline, and `}#` begins no comment.
+            if script[span.end..].starts_with('#') {
+                text.push(' ');
+            }
             script.replace_range(span, &text);
         }
         Some(script)

@@ -22,6 +22,22 @@ fn a_hidden_failure_fails_a_scheduled_run() {
 }
 
 #[test]
+fn a_comment_may_follow_a_continued_line() {
+    let host = Host::new();
+    for (program, status) in [("dump", 0), ("bad", 3)] {
+        let step = format!("{program} --all \\\n  # --dry-run\n");
+        let scripts = [
+            format!("{step}date"),
+            format!("sh -c '{step}date'"),
+            format!(
+                "for db in a b; do for try in 1 2; do {program} && break; done \\\n# end\ndone"
+            ),
+        ];
+        host.assert_statuses(&scripts.each_ref().map(String::as_str), status);
+    }
+}
+
+#[test]
 fn the_shell_reports_the_same_lines_as_without_dblock() {
     let script = r#"echo $LINENO
         absent \

@@ -4,10 +4,14 @@
 //! The generator knows which steps those are, because it writes each part for its purpose. It
 //! parses nothing, and shares no code with dblock. Half of its scripts have several lines.
 //!
+//! A comment within a command changes its meaning, so of such scripts it is only asked that they
+//! still parse once they are wrapped.
+//!
 //! `DBLOCK_TEST_SCRIPTS=COUNT` tries more seeds.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::process::Command;
 
 use fastrand::Rng;
 
@@ -322,7 +326,7 @@ impl Generator {
 
 /// Breaks a script at random spaces, adds comments, and writes the bodies of its here-documents.
 fn spread_over_lines(script: &str, random: &mut Rng) -> String {
-    const BEFORE_COMMAND: [&str; 10] = ["|", "&&", "||", "&", "{", "(", "a)", "do", "else", "then"];
+    const BEFORE_COMMAND: &str = "| && || & { ( a) do else if then until while";
 
     let mut text = "# a script of several lines\n".to_owned();
     let mut bodies = String::new();
@@ -336,7 +340,7 @@ fn spread_over_lines(script: &str, random: &mut Rng) -> String {
         };
 
         let ends_command = word.ends_with(';') && !word.ends_with(";;");
-        let may_end_line = word.ends_with(';') || BEFORE_COMMAND.contains(&word);
+        let may_end_line = word.ends_with(';') || BEFORE_COMMAND.split(' ').any(|it| it == word);
         if may_end_line && random.u8(..4) > 0 {
             let keeps_word = !ends_command || random.u8(..4) == 0;
             text += if keeps_word {
@@ -344,9 +348,12 @@ fn spread_over_lines(script: &str, random: &mut Rng) -> String {
             } else {
                 &word[..word.len() - 1]
             };
-            if !is_quoted && random.u8(..4) == 0 {
-                text += " # it's a \"comment \\";
-            }
+            text += match random.u8(..10) {
+                0 | 1 if !is_quoted => " # it's a \"comment \\",
+                2 => " \\\n  # --option",
+                3 => " \\\n",
+                _ => "",
+            };
             text.push('\n');
             if !is_quoted {
                 text += &std::mem::take(&mut bodies);
@@ -362,6 +369,35 @@ fn spread_over_lines(script: &str, random: &mut Rng) -> String {
         }
     }
     format!("{text}\n{bodies}")
+}
+
+/// Puts comments and continuations between any two words, wherever the script still parses.
+fn scatter_comments(mut script: String, shell: &str, random: &mut Rng) -> String {
+    const FILLERS: [&str; 6] = [
+        " \\\n# --option\n",
+        " \\\n\t\\\n  # --option \\\n",
+        " # comment\n",
+        " \\\n\n",
+        " \\\n",
+        "\\\n ",
+    ];
+
+    for _ in 0..12 {
+        let spaces: Vec<_> = script.match_indices(' ').map(|(at, _)| at).collect();
+        let at = spaces[random.usize(..spaces.len())];
+        let mut changed = script.clone();
+        changed.replace_range(at..=at, FILLERS[random.usize(..FILLERS.len())]);
+        if parses(shell, &changed) {
+            script = changed;
+        }
+    }
+    script
+}
+
+fn parses(shell: &str, script: &str) -> bool {
+    let words: Vec<_> = shell.split(' ').chain(["-n", "-c", script]).collect();
+    let output = Command::new(words[0]).args(&words[1..]).output();
+    output.expect(shell).status.success()
 }
 
 /// The sorted lines of each file and stream.
@@ -408,9 +444,15 @@ fn has_failed(command: u32, effects: &Effects) -> bool {
     lines("status").any(|status| status == FAILED) || lines("error").next().is_some()
 }
 
+fn seed_count() -> u64 {
+    std::env::var("DBLOCK_TEST_SCRIPTS").map_or(SEEDS, |it| it.parse().expect("a count"))
+}
+
+/// No stub exits with 2, but to accept it brings in the wrappers of redirections.
+const ACCEPT_2: &str = "--success-exit 2";
+
 fn assert_same_effects_and_right_verdicts(shell: &str) {
-    let seeds =
-        std::env::var("DBLOCK_TEST_SCRIPTS").map_or(SEEDS, |it| it.parse().expect("a count"));
+    let seeds = seed_count();
     let host = Host::with_programs(&[("stub", STUB), ("library", LIBRARY)]);
 
     let (mut hidden_failures, mut handled_failures) = (0, 0);
@@ -419,10 +461,9 @@ fn assert_same_effects_and_right_verdicts(shell: &str) {
         let case = format!("seed {seed}: {shell} -c {text}");
         // Without a schedule, dblock observes nothing, but still waits for the background.
         let (own_status, _, expected) = run(&host, &format!("plain-{seed}"), "", shell, &text);
-        // No stub exits with 2, but to accept it brings in the wrappers of redirections. In dash, a
-        // failed redirection does.
+        // In dash, a failed redirection exits with 2.
         let accepts_2 = seed % 2 == 0 && !text.contains("<absent");
-        let accepted = if accepts_2 { "--success-exit 2" } else { "" };
+        let accepted = if accepts_2 { ACCEPT_2 } else { "" };
         let options = format!("{NIGHTLY} {accepted}");
         let (status, message, effects) = run(&host, &format!("job-{seed}"), &options, shell, &text);
         assert_eq!(effects, expected, "{case}");
@@ -463,4 +504,30 @@ fn random_scripts_keep_their_effects_and_get_their_verdict_under_bash() {
 #[test]
 fn random_scripts_keep_their_effects_and_get_their_verdict_under_busybox() {
     assert_same_effects_and_right_verdicts(SHELLS[2]);
+}
+
+#[test]
+fn random_scripts_with_comments_between_any_words_still_parse() {
+    // These only print the script that they are given.
+    let print = r#"printf %s "$2""#;
+    let host = Host::with_programs(&[("ash", print), ("bash", print)]);
+
+    let seeds = seed_count();
+    let mut rewritten = 0;
+    for seed in 0..seeds {
+        let mut random = Rng::with_seed(seed);
+        let shell = SHELLS[random.usize(..SHELLS.len())];
+        let script = scatter_comments(Generator::script(seed).text, shell, &mut random);
+        assert!(parses(shell, &script), "seed {seed}: {shell} -c {script}");
+
+        let printer = if shell == "bash" { "./bash" } else { "./ash" };
+        let accepted = if random.bool() { ACCEPT_2 } else { "" };
+        let output = host
+            .run(&format!("{NIGHTLY} {accepted}"), printer, &script)
+            .code(0);
+        let wrapped = output.text();
+        assert!(parses(shell, wrapped), "seed {seed}: {shell} -c {wrapped}");
+        rewritten += u64::from(wrapped.contains("/proc/"));
+    }
+    assert!(rewritten > seeds / 3, "{rewritten} scripts were rewritten");
 }
