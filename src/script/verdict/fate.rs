@@ -119,7 +119,8 @@ impl<'t> Flow<'t> {
     }
 
     fn fate_before(self, script: &Outline<'_>, next: &AndOr<'_>) -> Fate {
-        if self.is_lenient && script.begins_by_reading_status(next.tokens) {
+        let is_loop = is_reserved(&next.tokens[0], "until while");
+        if (self.is_lenient || is_loop) && script.begins_by_reading_status(next.tokens) {
             return Fate::Handled;
         }
 

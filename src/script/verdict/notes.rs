@@ -12,7 +12,7 @@ pub(super) struct ObservedStep {
     pub only_warns: bool,
 }
 
-/// A loop with `break`, in which only the last try counts.
+/// A loop that tries a step again, so that only the last try counts.
 #[derive(Clone, Copy)]
 pub(super) struct Retry {
     /// The number with which the loop notes that it begins, if an outer loop repeats it.

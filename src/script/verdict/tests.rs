@@ -323,6 +323,29 @@ fn only_the_last_try_of_each_run_of_a_loop_counts() {
 }
 
 #[test]
+fn a_loop_deals_with_the_failures_that_end_it_or_make_it_try_again() {
+    let table = "
+        while a | b; do c; done                        => c
+        until a | b; do c; done                        => a c
+        while¶! a | b; do c; done                      => a c
+        a; while [ $? -ne 0 ]; do b; done; c           => b
+        a | b; until [ $? = 0 ]; do sleep 1; done; c   => a
+        a; while [ -e x ] && [ $? = 1 ]; do :; done    => a";
+    assert_observed("sh", &[], table);
+
+    for (script, is_retried) in [
+        ("until a | b; do c; done", &[true, false][..]),
+        ("while ! a | b; do c; done", &[true, false]),
+        ("while [ $? -ne 0 ]; do a; b; done", &[true, true]),
+        ("for db in x y; do a; echo $?; done", &[false]),
+    ] {
+        let steps = plan(&["sh", "-c", script], &[]).expect(script).steps;
+        let retries: Vec<_> = steps.iter().map(|step| step.retry.is_some()).collect();
+        assert_eq!(retries, is_retried, "{script}");
+    }
+}
+
+#[test]
 fn a_script_beyond_the_size_limits_runs_unchanged() {
     let is_observed = |script: String| plan(&["sh", "-c", &script], &[]).is_some();
     assert!(is_observed("a;".repeat(128) + "b"));

@@ -439,54 +439,80 @@ impl<'t> ScriptVisit<'_, '_, 't> {
             CommandKind::Compound(sections) if is_loop(sections) => {
                 self.visit_loop(command.tokens, sections, place);
             }
-            CommandKind::Compound(sections) => self.visit_sections(sections, place),
+            CommandKind::Compound(sections) => {
+                for section in sections {
+                    self.visit_section(section, place);
+                }
+            }
         }
     }
 
     fn visit_loop(&mut self, tokens: &[ShellToken], sections: &[Section<'t>], outer: Place<'t>) {
         let loop_number = self.search.loops;
         self.search.loops += 1;
-        let is_retry = sections.iter().any(has_own_break);
+        let is_retry = sections
+            .iter()
+            .any(|it| has_own_break(it) || tests_status(it));
+        let retry = Retry {
+            loop_number,
+            is_concurrent: outer.scope.is_concurrent,
+        };
 
         let mut place = outer;
         place.is_last = false;
         place.scope.is_in_loop = true;
-        place.scope.retry = is_retry.then_some(Retry {
-            loop_number,
-            is_concurrent: outer.scope.is_concurrent,
-        });
         // Only the status of the last round gets out.
         if !is_retry || !outer.flow.fate.is_dealt_with() {
             place.flow.fate = outer.flow.fate.behind(Gap::LaterCommand);
         }
 
         let first_edit = self.edits.len();
-        self.visit_sections(sections, place);
+        let mut notes_tries = false;
+        for section in sections {
+            let is_condition = section.kind == SectionKind::Condition;
+            // A failure is how `while next | work` ends.
+            if is_condition && !waits_for_success(&tokens[0], section) {
+                continue;
+            }
+
+            let is_tried_again = is_retry || is_condition;
+            place.scope.retry = is_tried_again.then_some(retry);
+            let edit_count = self.edits.len();
+            self.visit_section(section, place);
+            notes_tries |= is_tried_again && self.edits.len() > edit_count;
+        }
 
         // Without a note, the success of a later run of the loop would pass for another try.
-        let is_repeated = is_retry && outer.scope.is_in_loop;
+        let is_repeated = notes_tries && outer.scope.is_in_loop;
         if is_repeated && !self.outline.begins_by_reading_status(tokens) {
             let opening = wrapper::note(loop_number, LOOP_BEGINS) + "; ";
             self.enclose_if_edited(tokens, first_edit, &opening);
         }
     }
 
-    fn visit_sections(&mut self, sections: &[Section<'t>], outer: Place<'t>) {
-        for section in sections {
-            let mut place = outer;
-            if section.kind == SectionKind::Condition {
-                place.flow.fate = Fate::Condition;
-                place.flow.has_errexit = false;
-                place.flow.skips_work = false;
-                place.is_last = false;
-            }
-            self.visit_list(&syntax::parse(section.tokens).unwrap_or_default(), place);
+    fn visit_section(&mut self, section: &Section<'t>, mut place: Place<'t>) {
+        if section.kind == SectionKind::Condition {
+            place.flow.fate = Fate::Condition;
+            place.flow.has_errexit = false;
+            place.flow.skips_work = false;
+            place.is_last = false;
         }
+        self.visit_list(&syntax::parse(section.tokens).unwrap_or_default(), place);
     }
 }
 
 fn is_loop(sections: &[Section<'_>]) -> bool {
     sections.iter().any(|it| it.kind == SectionKind::LoopBody)
+}
+
+/// Returns whether a loop is an `until` or a `while !`.
+fn waits_for_success(keyword: &ShellToken, condition: &Section<'_>) -> bool {
+    is_reserved(keyword, "until") || is_reserved(&condition.tokens[0], "!")
+}
+
+/// Returns whether a section is a condition that reads `$?`. A body that does may go on to other work.
+fn tests_status(section: &Section<'_>) -> bool {
+    section.kind == SectionKind::Condition && shell::reads_status(section.tokens)
 }
 
 /// Returns whether a section has a `break` that does not belong to a loop within it.

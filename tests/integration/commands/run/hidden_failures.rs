@@ -155,6 +155,26 @@ fn a_hidden_failure_becomes_the_status_of_the_run() {
 }
 
 #[test]
+fn only_the_last_try_of_a_loop_that_waits_counts() {
+    let host = Host::new();
+    let healthy = [
+        "set -e; try=bad; until $try | $try; do try=dump; done; dump",
+        "try=bad\nwhile ! $try | $try; do\n  try=dump\ndone\ndump",
+        "set -- bad dump; bad; while [ $? -ne 0 ]; do try=$1; shift; $try; done; dump",
+        "try=dump; while $try | $try; do try=bad; done; dump",
+    ];
+    host.assert_statuses(&healthy, 0);
+
+    let failed = [
+        "until bad | gzip >archive; do sleep 1; done; dump",
+        "for job in bad dump; do while ! $job | gzip >archive; do sleep 1; done; done",
+        "try=bad; until $try | $try; do $try; try=dump; done",
+        "for job in bad dump; do $job >rows; echo $?; done",
+    ];
+    host.assert_statuses(&failed, 3);
+}
+
+#[test]
 fn a_missing_directory_that_keeps_the_work_from_running_counts() {
     let host = Host::new();
     for shell in SHELLS {
@@ -358,6 +378,18 @@ fn the_alert_and_the_status_name_the_step_and_their_advice_accepts_it() {
         host.start(&line(options), script).code(0).quiet();
         host.0.dblock("status --check").code(0);
     }
+}
+
+#[test]
+fn no_waiver_is_advised_for_a_script_with_a_condition() {
+    let host = Host::new();
+    let line = format!("dblock run --key $K {NIGHTLY} -- sh -c \"$SCRIPT\"");
+    host.start(&line, "if bad | cat; then dump; fi").code(3);
+
+    let output = host.0.at("01-05 04:00").dblock("status $K");
+    let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
+    assert!(text.contains("add --success-exit 3"), "{output:?}");
+    assert!(!text.contains("|| true"), "{output:?}");
 }
 
 #[test]

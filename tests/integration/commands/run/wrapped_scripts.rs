@@ -280,7 +280,7 @@ impl Generator {
     }
 
     fn compound(&mut self, depth: u32, on_failure: OnFailure) -> String {
-        match self.random.u8(..7) {
+        match self.random.u8(..8) {
             0 => format!("( {} )", self.list(depth, on_failure)),
             1 => format!("{{ {}; }}", self.list(depth, on_failure)),
             2 => format!("{{ {}; }} >>grouped", self.list(depth, on_failure)),
@@ -293,11 +293,34 @@ impl Generator {
                 let writer = self.stub(on_failure.hidden());
                 format!("nice sh -c '{writer} | {}'", self.stub(on_failure))
             }
+            6 => format!("{{ {}; }}", self.loop_of_two_tries(on_failure.hidden())),
             _ => {
                 let condition = self.and_or(depth, on_failure.unless_ignored(OnFailure::Decision));
                 let body = self.list(depth, on_failure);
                 let other = self.stub(on_failure);
                 format!("if {condition}; then {body}; else {other}; fi")
+            }
+        }
+    }
+
+    fn loop_of_two_tries(&mut self, on_failure: OnFailure) -> String {
+        match self.pick(&["until", "while !", "while", "$?"]) {
+            "$?" => {
+                let first = self.fill_in("stub N 4", OnFailure::Ignore);
+                let retry = self.fill_in("stub N \"${t:-S}\"", on_failure);
+                format!(
+                    "t=4; {first}; while [ $? -ne 0 ]; do {retry} | cat; [ -z \"$t\" ] || {{ t=; ! :; }}; done"
+                )
+            }
+            "while" => {
+                let writer = self.stub(OnFailure::Ignore);
+                let reader = self.fill_in("stub N \"$t\"", OnFailure::Ignore);
+                format!("t=0; while {writer} | {reader}; do t=4; done")
+            }
+            keyword => {
+                let writer = self.fill_in("stub N \"${t:-S}\"", on_failure);
+                let reader = self.fill_in("stub N \"${t:-0}\"", OnFailure::Ignore);
+                format!("t=4; {keyword} {writer} | {reader}; do t=; done")
             }
         }
     }
