@@ -28,6 +28,15 @@ pub(super) fn works_only_after_success(script: &Outline<'_>, part: &AndOr<'_>) -
     })
 }
 
+/// Returns whether a part begins with an `if` or a test that asks whether `$?` is 0, and does no more
+/// about another status than send a message.
+pub(super) fn only_asks_for_success(script: &Outline<'_>, part: &AndOr<'_>) -> bool {
+    let first = script.steps_in(part.tokens).first();
+    first.is_some_and(|step| compares_with_0(step, "?"))
+        && skipped_by_failure(script, part, "?").is_some()
+        && !is_judgement(script, part, "?")
+}
+
 /// Returns the pipelines that a failure skips, and the rest, which begins with the one that it starts.
 pub(super) fn split_at_branch<'a, 't>(
     later: &'a [Pipeline<'t>],

@@ -2,13 +2,13 @@
 //! or nowhere.
 
 use super::branches::{
-    ends_in, ends_in_waiver, fails, guards_work, is_judgement, is_remedy, split_at_branch,
-    waives_failure, works_only_after_success,
+    ends_in, ends_in_waiver, fails, guards_work, is_judgement, is_remedy, only_asks_for_success,
+    split_at_branch, waives_failure, works_only_after_success,
 };
 use super::outline::{Outline, Step};
 use super::work::{GREPS, Kind, writes_file};
 use crate::script::shell::{ShellToken, mentions_any, reads_status};
-use crate::script::syntax::{self, AndOr, Pipeline, is_reserved, span_of};
+use crate::script::syntax::{self, AndOr, CommandKind, Pipeline, is_reserved, span_of};
 
 /// How a script hides a failure, from the gravest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,6 +31,9 @@ pub(super) enum Fate {
     Condition,
     /// The script looks at it, or does other work in its place.
     Handled,
+    /// Like `Handled`, by a script of several lines that only asks whether it is 0. That suits a
+    /// question such as `exists NAME`, but not `dump >FILE`.
+    Asked,
     /// Like `Handled`, by a program that the script does not follow with a failure of its own.
     Fallback,
     /// The user has said that no failure matters here, even one within a pipe or a group.
@@ -42,7 +45,7 @@ impl Fate {
     pub(super) fn is_dealt_with(self) -> bool {
         matches!(
             self,
-            Self::Condition | Self::Handled | Self::Fallback | Self::Waived
+            Self::Condition | Self::Handled | Self::Asked | Self::Fallback | Self::Waived
         )
     }
 
@@ -119,6 +122,9 @@ impl<'t> Flow<'t> {
     }
 
     fn fate_before(self, script: &Outline<'_>, next: &AndOr<'_>) -> Fate {
+        if self.is_lenient && only_asks_for_success(script, next) {
+            return Fate::Asked;
+        }
         let is_loop = is_reserved(&next.tokens[0], "until while");
         if (self.is_lenient || is_loop) && script.begins_by_reading_status(next.tokens) {
             return Fate::Handled;
@@ -173,6 +179,8 @@ impl<'t> Flow<'t> {
         let mut fate = self.fate_of_pipeline(script, pipeline, later);
         if ends_in_question(script, pipeline) && (!later.is_empty() || fate.is_dealt_with()) {
             fate = Fate::Waived;
+        } else if fate == Fate::Asked && ends_by_replacing_file(pipeline) {
+            fate = Fate::Lost(Gap::LaterCommand);
         }
 
         let has_errexit = self.has_errexit && later.is_empty() && !fate.is_dealt_with();
@@ -264,6 +272,14 @@ fn ends_in_question(script: &Outline<'_>, pipeline: &Pipeline<'_>) -> bool {
     pipeline.commands.last().is_some_and(|last| {
         matches!(script.steps_in(last.tokens), [only] if only.kind == Kind::Test
             && !(only.is_one_of(GREPS) && writes_file(last.tokens)))
+    })
+}
+
+/// Returns whether a pipeline ends in a step with `>FILE`, and so is there for its output. A log has `>>`.
+fn ends_by_replacing_file(pipeline: &Pipeline<'_>) -> bool {
+    let replaces_file = |pair: &[ShellToken]| writes_file(pair) && !pair[0].text.ends_with(">>");
+    pipeline.commands.last().is_some_and(|last| {
+        matches!(last.kind, CommandKind::Simple) && last.tokens.windows(2).any(replaces_file)
     })
 }
 

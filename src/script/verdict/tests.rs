@@ -187,6 +187,24 @@ fn a_script_of_several_lines_is_observed_with_more_tolerance() {
 }
 
 #[test]
+fn a_test_for_0_on_a_later_line_does_not_excuse_a_step_that_replaces_a_file() {
+    let table = "
+        a >f¶if [ $? -eq 0 ]; then b; fi                   => a
+        a >f 2>>log¶[ $? = 0 ] && b || echo failed¶c       => a
+        a && b >f && c¶if test $? = 0; then d; fi          => b
+        a | b >f¶if [ $? -eq 0 ]; then c; fi               => a b
+        { a >f; }¶if [ $? -eq 0 ]; then b; fi              => a
+        a >>log¶if [ $? -eq 0 ]; then b; fi                =>
+        a >/dev/null 2>f¶if [ $? -eq 0 ]; then b; fi       =>
+        a >f¶if [ $? -eq 0 ]; then b; else c; fi¶d         => b c
+        a >f¶if [ $? -ne 0 ]; then echo failed; fi         =>
+        a >f¶case $? in 0) b;; esac                        =>
+        a >f || b¶if [ $? -eq 0 ]; then c; fi              =>
+        a >f¶echo $?                                       =>";
+    assert_observed("sh", &[], table);
+}
+
+#[test]
 fn a_job_that_runs_once_is_only_warned_of_failures_that_later_lines_hide() {
     let setting = Setting {
         runs_once: true,

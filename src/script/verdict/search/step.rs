@@ -113,7 +113,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 self.search.gaps.push(Gap::Fallback);
                 false
             }
-            Fate::Condition | Fate::Handled | Fate::Waived => false,
+            Fate::Condition | Fate::Handled | Fate::Asked | Fate::Waived => false,
         };
         if !needs_note {
             return None;

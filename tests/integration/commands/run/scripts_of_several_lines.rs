@@ -11,6 +11,7 @@ fn a_hidden_failure_fails_a_scheduled_run() {
         "# Don't stop.\nbad >rows\ndump\n",
         "set -e\nbad shop | \\\n  gzip >archive\necho finished",
         "bad <<END | gzip >archive\nit's $HOME\nEND\n",
+        "bad >rows\nif [ $? -eq 0 ]; then\n  dump\nfi",
         "set +e\nwarn\nset -e\nbad | cat",
         "nice sh -c 'echo first\n  bad' | cat",
     ];
@@ -19,6 +20,15 @@ fn a_hidden_failure_fails_a_scheduled_run() {
 
     // In bash, this gives the same 1 as tar's harmless warning.
     host.assert_statuses(&["./tar 0 >absent/file\ndate"], 1);
+}
+
+#[test]
+fn a_step_whose_status_answers_a_question_does_not_fail_the_run() {
+    let scripts = [
+        "bad >/dev/null 2>&1\nif [ $? -eq 0 ]; then\n  dump\nfi",
+        "bad && dump >rows\nif [ $? -eq 0 ]; then\n  dump\nfi",
+    ];
+    Host::new().assert_statuses(&scripts, 0);
 }
 
 #[test]
