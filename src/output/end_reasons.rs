@@ -66,7 +66,7 @@ pub(crate) fn explain_failed_step(key: &Key, step: &FailedStep) -> String {
     )
 }
 
-/// Warns of a failed step that does not fail the run. The history does not store this.
+/// Warns of a failed step that does not fail the run.
 pub(crate) fn warn_of_failed_step(key: &Key, step: &FailedStep) -> String {
     format!(
         "warning: the job under \"{key}\" counts as done, but its step {}; \

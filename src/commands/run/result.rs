@@ -137,13 +137,20 @@ impl RunResult {
         grant: Grant,
         claimant: Claimant,
     ) -> Entry {
+        // Only `ACCEPTED` shows that a status other than 0 is a success, so nothing may displace it.
+        let warning = self
+            .warning
+            .as_deref()
+            .filter(|_| self.exit.status() == Some(0));
+        let is_accepted = self.succeeded && spec.plan.accepted.contains(outcome);
+
         Entry {
             status: self.exit.status(),
             signal: self.exit.signal(),
-            reason: if self.succeeded && spec.plan.accepted.contains(outcome) {
+            reason: if is_accepted && warning.is_none() {
                 Some(Entry::ACCEPTED.to_owned())
             } else {
-                self.reason.as_deref().map(fit_to_column)
+                self.reason.as_deref().or(warning).map(fit_to_column)
             },
             ..Entry::new(grant, Kind::Run, claimant, self.ending)
         }

@@ -94,6 +94,13 @@ fn under_once_a_failure_that_a_later_line_hides_only_warns() {
             .stdout("rows\n")
             .one_line(&["warning", "counts as done, but its step bad exited with 3"]);
         start().stdout("");
+
+        for command in ["history $K", "history --json $K"] {
+            let history = host.0.dblock(command).code(0);
+            let warning = "counts as done, but its step bad exited with 3";
+            assert!(history.text().contains(warning), "{history:?}");
+        }
+        host.0.dblock("status --check").code(0);
     }
 }
 
@@ -120,4 +127,23 @@ fn a_script_after_a_double_dash_is_observed() {
         let output = Host::new().start(&line, "bad\ntrue\ndate");
         output.code(3).one_line(&["its step bad exited with 3"]);
     }
+}
+
+#[test]
+fn each_script_in_the_manual_begins_with_set_e() {
+    let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
+    let mut scripts = 0;
+    for file in fs::read_dir(docs).expect("the manual").flatten() {
+        // Folders and pictures have no text.
+        let page = fs::read_to_string(file.path()).unwrap_or_default();
+        for script in page.split("\n#!/bin/").skip(1) {
+            let first_command = script.lines().nth(1).expect("a command");
+            assert!(
+                first_command.starts_with("set -e"),
+                "{file:?}: {first_command}"
+            );
+            scripts += 1;
+        }
+    }
+    assert!(scripts > 0, "the manual has moved");
 }
