@@ -24,34 +24,52 @@ pub(crate) struct Starters {
     pub shells_with_operand: &'static str,
 }
 
+/// Returns whether the word after an option of a launcher is that option's value.
+type TakesValue = fn(&Launcher, &str) -> bool;
+
 impl Launcher {
     fn takes_value(&self, option: &str) -> bool {
         let is_known = |option: &str| is_among(self.options_with_values, option);
-        let has_several_letters = !option.starts_with("--") && option.len() > 2;
-        match option.chars().last() {
-            // In a cluster such as `-xw`, the last option may take a value, unless the first one
-            // does.
-            Some(last) if has_several_letters => {
-                let first_has_value = option.get(..2).is_some_and(is_known);
-                !first_has_value && is_known(&format!("-{last}"))
-            }
+        match option.strip_prefix('-') {
+            // In a cluster, the first letter that takes a value takes the rest of the word, if any.
+            Some(letters) if !letters.starts_with('-') => letters
+                .split_once(|letter| is_known(&format!("-{letter}")))
+                .is_some_and(|(_, rest)| rest.is_empty()),
             _ => is_known(option),
         }
     }
 
+    /// Looks only at the ends of a cluster, and so misreads `-Huubuntu`. Generated keys depend on that.
+    fn takes_value_for_keys(&self, option: &str) -> bool {
+        match option.char_indices().nth(2).zip(option.chars().last()) {
+            Some(((third, _), last)) if !option.starts_with("--") => {
+                !self.takes_value(&option[..third]) && self.takes_value(&format!("-{last}"))
+            }
+            _ => self.takes_value(option),
+        }
+    }
+
     /// Returns the command that follows the launcher's own options and operands.
-    fn command<'a>(&self, arguments: &'a [ShellToken]) -> &'a [ShellToken] {
-        self.operands(arguments)
+    fn command<'a>(
+        &self,
+        arguments: &'a [ShellToken],
+        takes_value: TakesValue,
+    ) -> &'a [ShellToken] {
+        self.operands(arguments, takes_value)
             .get(self.operands..)
             .unwrap_or_default()
     }
 
     /// Returns the arguments that follow the launcher's own options.
-    fn operands<'a>(&self, mut arguments: &'a [ShellToken]) -> &'a [ShellToken] {
+    fn operands<'a>(
+        &self,
+        mut arguments: &'a [ShellToken],
+        takes_value: TakesValue,
+    ) -> &'a [ShellToken] {
         while let Some(option) = arguments.first()
             && option.text.starts_with('-')
         {
-            let length = if self.takes_value(&option.text) { 2 } else { 1 };
+            let length = 1 + usize::from(takes_value(self, &option.text));
             arguments = arguments.get(length..).unwrap_or_default();
         }
         arguments
@@ -60,50 +78,82 @@ impl Launcher {
 
 const FLOCK: Launcher = Launcher {
     names: "flock",
-    options_with_values: "-w -E --timeout --wait",
+    options_with_values: "-E -w --conflict-exit-code --timeout --wait",
     operands: 1,
 };
 
-const LAUNCHERS: [Launcher; 9] = [
+/// The value of `env -S` or `runuser -c` is the command itself, so those options are not listed.
+const LAUNCHERS: [Launcher; 15] = [
     Launcher {
-        names: "chronic cronic exec nohup run-one setsid stdbuf",
-        options_with_values: "-i -o -e --input --output --error",
+        names: "chronic cronic nohup run-one setsid",
+        options_with_values: "",
         operands: 0,
     },
     Launcher {
-        names: "chrt taskset",
+        names: "chrt",
         options_with_values: "-D -P -T --sched-deadline --sched-period --sched-runtime",
         operands: 1,
     },
     Launcher {
-        names: "time",
-        options_with_values: "-f -o",
-        operands: 0,
-    },
-    Launcher {
-        names: "doas runuser sudo",
-        options_with_values: "-u -g --user --group",
-        operands: 0,
-    },
-    Launcher {
-        names: "ionice nice",
-        options_with_values: "-c -n",
+        names: "doas",
+        options_with_values: "-C -a -u",
         operands: 0,
     },
     Launcher {
         names: "env",
-        options_with_values: "-u -C --unset --chdir",
+        options_with_values: "-C -a -u --argv0 --chdir --unset",
         operands: 0,
     },
     Launcher {
-        names: "systemd-cat",
-        options_with_values: "-t -p",
+        names: "exec",
+        options_with_values: "-a",
         operands: 0,
     },
     FLOCK,
     Launcher {
+        names: "ionice",
+        options_with_values: "-c -n --class --classdata",
+        operands: 0,
+    },
+    Launcher {
+        names: "nice",
+        options_with_values: "-n --adjustment",
+        operands: 0,
+    },
+    Launcher {
+        names: "runuser",
+        options_with_values: "-G -g -s -u -w --group --shell --supp-group --user --whitelist-environment",
+        operands: 0,
+    },
+    Launcher {
+        names: "stdbuf",
+        options_with_values: "-e -i -o --error --input --output",
+        operands: 0,
+    },
+    Launcher {
+        names: "sudo",
+        options_with_values: "-C -D -R -T -U -g -h -p -r -t -u --chdir --chroot --close-from --command-timeout \
+            --group --host --other-user --prompt --role --type --user",
+        operands: 0,
+    },
+    Launcher {
+        names: "systemd-cat",
+        options_with_values: "-p -t --identifier --level-prefix --priority --stderr-priority",
+        operands: 0,
+    },
+    Launcher {
+        names: "taskset",
+        options_with_values: "",
+        operands: 1,
+    },
+    Launcher {
+        names: "time",
+        options_with_values: "-f -o --format --output",
+        operands: 0,
+    },
+    Launcher {
         names: "timeout",
-        options_with_values: "-s -k --signal --kill-after",
+        options_with_values: "-k -s --kill-after --signal",
         operands: 1,
     },
 ];
@@ -204,13 +254,21 @@ impl ShellStep {
 
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
 pub(crate) fn parse_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
-    parse_steps_behind(&STARTERS, tokens)
+    let mut steps = Vec::new();
+    collect_steps(&STARTERS, Launcher::takes_value, tokens, 0, &mut steps);
+    steps
 }
 
 /// Like [`parse_steps`], for a caller whose answer must not change when dblock learns of a launcher.
 pub(crate) fn parse_steps_behind(starters: &Starters, tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
-    collect_steps(starters, tokens, 0, &mut steps);
+    collect_steps(
+        starters,
+        Launcher::takes_value_for_keys,
+        tokens,
+        0,
+        &mut steps,
+    );
     steps
 }
 
@@ -247,7 +305,7 @@ impl ShellCall {
 /// Returns the parts of a simple command that gives a script to a shell, perhaps behind launchers.
 pub(crate) fn parse_shell_call(command: &[ShellToken]) -> Option<ShellCall> {
     let words = without_redirections(command);
-    let words = without_launchers(&STARTERS, &words);
+    let words = without_launchers(&STARTERS, Launcher::takes_value, &words);
     let [program, options @ .., script] = words else {
         return None;
     };
@@ -288,7 +346,7 @@ pub(crate) struct FlockCall {
 
 impl FlockCall {
     fn from_arguments(arguments: &[ShellToken]) -> Option<Self> {
-        let operands = FLOCK.operands(arguments);
+        let operands = FLOCK.operands(arguments, Launcher::takes_value);
         let file = operands.first()?;
         // A number is a descriptor, which says nothing about the file.
         if !file.is_word() || file.text.parse::<u32>().is_ok() {
@@ -326,6 +384,7 @@ fn collect_flock_calls(tokens: &[ShellToken], depth: usize, calls: &mut Vec<Floc
 
 fn collect_steps(
     starters: &Starters,
+    takes_value: TakesValue,
     tokens: &[ShellToken],
     depth: usize,
     steps: &mut Vec<ShellStep>,
@@ -333,10 +392,12 @@ fn collect_steps(
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
         let (reserved, words) = split_reserved(&words);
-        let words = without_launchers(starters, words);
+        let words = without_launchers(starters, takes_value, words);
 
         match script_of(starters, words) {
-            Some(script) if depth < DEPTH_MAX => collect_steps(starters, &script, depth + 1, steps),
+            Some(script) if depth < DEPTH_MAX => {
+                collect_steps(starters, takes_value, &script, depth + 1, steps)
+            }
             _ if words.is_empty() => {}
             _ => steps.push(ShellStep {
                 words: words.to_vec(),
@@ -382,10 +443,14 @@ pub(super) fn launched_command(words: &[ShellToken]) -> Option<&[ShellToken]> {
     let launcher = LAUNCHERS
         .iter()
         .find(|launcher| is_among(launcher.names, first.file_name()))?;
-    Some(launcher.command(rest))
+    Some(launcher.command(rest, Launcher::takes_value))
 }
 
-fn without_launchers<'a>(starters: &Starters, mut words: &'a [ShellToken]) -> &'a [ShellToken] {
+fn without_launchers<'a>(
+    starters: &Starters,
+    takes_value: TakesValue,
+    mut words: &'a [ShellToken],
+) -> &'a [ShellToken] {
     while let Some((first, rest)) = words.split_first() {
         let launcher = starters
             .launchers
@@ -394,7 +459,7 @@ fn without_launchers<'a>(starters: &Starters, mut words: &'a [ShellToken]) -> &'
         words = match launcher {
             // In `flock FILE -c SCRIPT`, the launcher acts as a shell.
             Some(_) if script_of(starters, words).is_some() => break,
-            Some(launcher) => launcher.command(rest),
+            Some(launcher) => launcher.command(rest, takes_value),
             None if first.is_assignment() => rest,
             None => break,
         };
@@ -457,6 +522,10 @@ mod tests {
             ("if a; then b; fi", "a; b;"),
             ("flock -xw 5 /run/l job -- sh -c 'a'", "job"),
             ("stdbuf -oL timeout --signal KILL 5 job", "job"),
+            ("chronic -e exec -a name time --output log job", "job"),
+            ("sudo -Huroot -D /srv --prompt x -iu www job", "job"),
+            ("runuser -p -G adm -u www -- doas -C file job", "job"),
+            ("systemd-cat --identifier x --priority 3 job", "job"),
             (">log", ""),
         ] {
             let steps = parse_steps(&shell::tokenize(command).expect(command));

@@ -34,15 +34,17 @@ pub(super) struct Observer {
 impl Observer {
     /// Returns `None` if the job has to run unchanged. `period` is the time between its runs.
     pub(super) fn new(spec: &RunSpec, period: Duration) -> Option<Self> {
-        if !waits_for_leftovers(spec) {
+        if obstacle_outside_script(spec).is_some() {
             return None;
         }
-        let (words, observation) = analyse(spec, period, Observation::plan)?;
-        let observation = observation?;
+        let observation = analyse(spec, period, Observation::plan)?;
 
         let file = File::from(memfd_create("dblock-steps", MFdFlags::MFD_CLOEXEC).ok()?);
         let path = format!("/proc/{}/fd/{}", getpid(), file.as_raw_fd());
-        let mut arguments: Vec<_> = words[1..].iter().map(|&word| word.to_owned()).collect();
+        let mut arguments: Vec<_> = spec.command[1..]
+            .iter()
+            .map(|word| word.to_string_lossy().into_owned())
+            .collect();
         arguments[observation.position - 1] = observation.wrapped_script(&path);
 
         Some(Self {
@@ -69,13 +71,13 @@ pub(super) fn describe_blind_spots(spec: &RunSpec, period: Duration) -> Vec<Stri
     let explain = |script: &str, reason: &str| {
         format!("cannot observe {script}, because {reason}; only its own exit status counts")
     };
-    if !waits_for_leftovers(spec)
-        && let Some((_, Some(_))) = analyse(spec, period, Observation::plan)
+    if let Some(reason) = obstacle_outside_script(spec)
+        && analyse(spec, period, Observation::plan).is_some()
     {
-        return vec![explain("the script", "--leftovers is not 'wait'")];
+        return vec![explain("the script", reason)];
     }
 
-    let (_, spots) = analyse(spec, period, verdict::find_blind_spots).unwrap_or_default();
+    let spots = analyse(spec, period, verdict::find_blind_spots);
     let describe = |spot| match spot {
         BlindSpot::Script(obstacle) => explain("the script", obstacle.reason()),
         BlindSpot::InnerScript(obstacle) => explain("a nested script", obstacle.reason()),
@@ -84,19 +86,26 @@ pub(super) fn describe_blind_spots(spec: &RunSpec, period: Duration) -> Vec<Stri
     spots.into_iter().map(describe).collect()
 }
 
-/// Otherwise a step in the background is killed, or ends after the run.
-fn waits_for_leftovers(spec: &RunSpec) -> bool {
-    matches!(spec.plan.leftovers, Leftovers::Wait)
+/// Returns why the job has to run unchanged, whatever its script does.
+fn obstacle_outside_script(spec: &RunSpec) -> Option<&'static str> {
+    if !matches!(spec.plan.leftovers, Leftovers::Wait) {
+        // A step in the background is killed, or ends after the run.
+        Some("--leftovers is not 'wait'")
+    } else if spec.command.iter().any(|word| word.to_str().is_none()) {
+        Some("the command has a byte that is not UTF-8")
+    } else {
+        None
+    }
 }
 
-/// Returns the job's words and what `analysis` makes of them, unless they are not UTF-8.
-fn analyse<T>(
-    spec: &RunSpec,
-    period: Duration,
-    analysis: fn(&[&str], &Setting<'_>) -> T,
-) -> Option<(Vec<&str>, T)> {
-    let words = spec.command.iter().map(|word| word.to_str());
-    let words: Vec<_> = words.collect::<Option<_>>()?;
+/// Returns what `analysis` makes of the job's words.
+fn analyse<T>(spec: &RunSpec, period: Duration, analysis: fn(&[&str], &Setting<'_>) -> T) -> T {
+    let texts: Vec<_> = spec
+        .command
+        .iter()
+        .map(|word| word.to_string_lossy())
+        .collect();
+    let words: Vec<_> = texts.iter().map(|text| &**text).collect();
     let accepted: Vec<_> = (1..=u8::MAX)
         .filter(|&status| (spec.plan.accepted).contains(&Outcome::Ended(Ended::Exited(status))))
         .collect();
@@ -108,8 +117,7 @@ fn analyse<T>(
         is_dash: &is_dash,
     };
 
-    let result = analysis(&words, &setting);
-    Some((words, result))
+    analysis(&words, &setting)
 }
 
 fn is_dash(name: &str) -> bool {

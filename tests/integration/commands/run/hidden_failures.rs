@@ -455,3 +455,17 @@ fn verbose_says_why_a_script_is_not_observed_without_quoting_it() {
     assert!(lines_on_observing("", script).is_empty());
     assert!(lines_on_observing(NIGHTLY, "dump\ndump | cat").is_empty());
 }
+
+#[test]
+fn verbose_says_that_a_byte_outside_utf_8_prevents_observation() {
+    let host = Host::new();
+    let run = |key: &str, command: &str| {
+        let line =
+            format!("dblock run -v --key {key} {NIGHTLY} -- {command} \"$(printf \"$SCRIPT\")\"");
+        host.start(&line, "# f\\374r\nbad\ndump").code(0)
+    };
+    run("script", "sh -c").says(&["cannot observe the script", "not UTF-8"]);
+
+    let output = run("program", "true");
+    assert!(!output.stderr_text().contains("observ"), "{output:?}");
+}
