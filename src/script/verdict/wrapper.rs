@@ -63,6 +63,11 @@ pub(super) fn note(number: usize, event: &str) -> String {
     format!("{{ echo {number} {event} >>{PATH} || :; }} 2>/dev/null")
 }
 
+/// Like [`note`], but keeps `$?`, though not `PIPESTATUS`.
+pub(super) fn note_keeping_status(number: usize, event: &str) -> String {
+    format!("{{ eval \"echo {number} {event} >>{PATH} || :; (exit $?)\"; }} 2>/dev/null && :")
+}
+
 /// Returns whether a command opens a file, and would do the same if its redirections came before
 /// the expansion of its words.
 pub(super) fn has_movable_redirections(command: &[ShellToken]) -> bool {

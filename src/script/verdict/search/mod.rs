@@ -484,10 +484,22 @@ impl<'t> ScriptVisit<'_, '_, 't> {
 
         // Without a note, the success of a later run of the loop would pass for another try.
         let is_repeated = notes_tries && outer.scope.is_in_loop;
-        if is_repeated && !self.outline.begins_by_reading_status(tokens) {
-            let opening = wrapper::note(loop_number, LOOP_BEGINS) + "; ";
-            self.enclose_if_edited(tokens, first_edit, &opening);
+        if is_repeated && let Some(note) = self.note_of_beginning(tokens, retry) {
+            self.enclose_if_edited(tokens, first_edit, &(note + "; "));
         }
+    }
+
+    /// Returns the command with which a loop notes that it begins, if it can have one.
+    fn note_of_beginning(&self, tokens: &[ShellToken], retry: Retry) -> Option<String> {
+        if !self.outline.begins_by_reading_status(tokens) {
+            return Some(wrapper::note(retry.loop_number, LOOP_BEGINS));
+        }
+
+        // `while [ $? -ne 0 ]` may need no try, which among mixed notes looks as if it had given up.
+        if retry.is_concurrent || mentions_any(tokens, &["PIPESTATUS"]) {
+            return None;
+        }
+        Some(wrapper::note_keeping_status(retry.loop_number, LOOP_BEGINS))
     }
 
     fn visit_section(&mut self, section: &Section<'t>, mut place: Place<'t>) {

@@ -169,6 +169,7 @@ fn only_the_last_try_of_a_loop_that_waits_counts() {
         "until bad | gzip >archive; do sleep 1; done; dump",
         "for job in bad dump; do while ! $job | gzip >archive; do sleep 1; done; done",
         "try=bad; until $try | $try; do $try; try=dump; done",
+        "set -e; for job in bad dump; do ! :; while [ $? -ne 0 ]; do $job | cat; done; done",
         "for job in bad dump; do $job >rows; echo $?; done",
     ];
     host.assert_statuses(&failed, 3);
