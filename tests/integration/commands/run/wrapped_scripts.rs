@@ -91,8 +91,11 @@ impl Generator {
         let has_lines = seed % 4 >= 2;
         // dblock observes nothing in a script of more than 128 operators.
         let is_short = |script: &Script| script.text.matches(OPERATORS).count() <= 128;
+        // Nor if a substitution has a newline before the body of a here-document.
+        let is_clear =
+            |script: &Script| !(script.text.contains("<<") && script.text.contains("$(echo one"));
         std::iter::repeat_with(|| Self::script_of_any_length(random.fork(), has_lines))
-            .find(is_short)
+            .find(|script| is_short(script) && is_clear(script))
             .expect("a script")
     }
 
@@ -342,8 +345,16 @@ impl Generator {
             2
         };
         let has_failed = self.random.u8(..odds) == 0;
-        form.replace('N', &self.commands.to_string())
-            .replace('S', if has_failed { FAILED } else { "0" })
+        let status = if has_failed { FAILED } else { "0" };
+        // The `N` of `END` or `LINENO` is no placeholder.
+        let fill = |piece: &str| match piece.split_at(1) {
+            ("N", rest) => format!("{}{rest}", self.commands),
+            ("S", rest) => format!("{status}{rest}"),
+            _ => piece.to_owned(),
+        };
+        form.split_inclusive([' ', '.', '=', '-'])
+            .map(fill)
+            .collect()
     }
 }
 
