@@ -6,12 +6,12 @@
 //! and the signal goes through the pidfd.
 
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, OwnedFd};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::libc;
 use nix::unistd::Pid;
+use rustix::process::{PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::{Deserialize, Serialize};
 
 use super::tree::{Entry, is_alive, is_same_process};
@@ -70,26 +70,17 @@ pub fn await_end(pid: Pid, limit: Duration) -> bool {
     !is_alive(pid)
 }
 
-#[expect(unsafe_code, reason = "nix has no pidfds")]
 pub(in crate::system) fn open_pidfd(pid: Pid) -> Result<OwnedFd, Errno> {
-    // SAFETY: pidfd_open takes two numbers and returns a new descriptor, which
-    // nobody else owns.
-    unsafe {
-        let result = libc::syscall(libc::SYS_pidfd_open, pid.as_raw(), 0);
-        let number = i32::try_from(Errno::result(result)?).map_err(|_| Errno::EBADF)?;
-        Ok(OwnedFd::from_raw_fd(number))
-    }
+    // The kernel has the same answer for a pid that is not positive.
+    let pid = rustix::process::Pid::from_raw(pid.as_raw().max(0)).ok_or(Errno::EINVAL)?;
+    pidfd_open(pid, PidfdFlags::empty()).map_err(|error| Errno::from_raw(error.raw_os_error()))
 }
 
-#[expect(unsafe_code, reason = "nix has no pidfds")]
+/// Sends a signal, which must not be a real-time one. A process that has exited is not an error.
 pub(in crate::system) fn send_by_pidfd(pinned: &OwnedFd, number: i32) -> io::Result<()> {
-    let pidfd = pinned.as_raw_fd();
-    let info = std::ptr::null::<libc::siginfo_t>();
-    // SAFETY: the descriptor is open, and a null pointer for the information
-    // makes the kernel fill it in.
-    let result = unsafe { libc::syscall(libc::SYS_pidfd_send_signal, pidfd, number, info, 0) };
-    match Errno::result(result) {
-        Ok(_) | Err(Errno::ESRCH) => Ok(()),
+    let signal = Signal::from_named_raw(number).ok_or(Errno::EINVAL)?;
+    match pidfd_send_signal(pinned, signal) {
+        Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }
