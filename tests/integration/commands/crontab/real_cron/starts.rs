@@ -67,7 +67,8 @@ fn compare_with_cron(site: &Site, daemon: &str, cases: &[Case]) {
             continue;
         };
         let check = add(&head, format!("wrong-{number}"), !case.is_due).code(1);
-        let (_, advice) = check.text().split_once("write ").expect(check.text());
+        let printed = check.text();
+        let (_, advice) = printed.split_once("write ").expect(printed);
         let (spelling, _) = advice.split_once(" instead").expect(advice);
         let corrected = head.replace(mistake, spelling);
         add(&corrected, format!("corrected-{number}"), case.is_due).code(0);
