@@ -61,7 +61,7 @@ impl MysqlOptions {
             None => environment.text("MYSQL_GROUP_SUFFIX")?.unwrap_or_default(),
         };
         let (mut found, in_home) =
-            read_option_files(args, environment).map_err(ConfigError::Config)?;
+            read_option_files(args, environment, suffix).map_err(ConfigError::Config)?;
         let mut options = Self::from_settings(&found.settings, suffix, environment)?;
 
         if !in_home.is_empty() {
@@ -219,8 +219,10 @@ impl MysqlOptions {
 fn read_option_files(
     args: &StoreArgs,
     environment: &Environment,
+    suffix: &str,
 ) -> Result<(Found, Range<usize>), Problem> {
-    let mut found = Found::default();
+    let groups = GROUPS.map(|group| [group.to_owned(), format!("{group}{suffix}")]);
+    let mut found = Found::for_groups(groups.concat());
     let mut in_home = 0..0;
     if let Some(only) = &args.defaults_file {
         found.read_named(only)?;

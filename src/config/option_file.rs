@@ -51,9 +51,29 @@ pub struct Found {
     /// circular, and nothing is lost.
     pub repeated: Vec<String>,
     bytes_read: usize,
+    /// The names of the groups whose settings the caller will use.
+    used_groups: Vec<String>,
+    /// How many times such a group has begun.
+    used_groups_seen: usize,
+}
+
+/// What is wrong with a line.
+enum Fault {
+    /// In an included file, MySQL's clients complain about it, skip the rest of that file, and go on.
+    Mistake(Problem),
+    Fatal(Problem),
 }
 
 impl Found {
+    /// Prepares to read files for these groups. A mistake in an included file that has none of
+    /// them is only a warning.
+    pub(super) fn for_groups(used_groups: Vec<String>) -> Self {
+        Self {
+            used_groups,
+            ..Self::default()
+        }
+    }
+
     /// Reads a file that the user named, which must exist.
     pub fn read_named(&mut self, file: &Path) -> Result<(), Problem> {
         let path = expand_home(file);
@@ -97,83 +117,136 @@ impl Found {
             return Err(unreadable_error(path)(io::Error::other(why)));
         }
 
+        let used_groups_before = self.used_groups_seen;
+        let mut first_mistake = None;
         let mut group = None;
         for (line, text) in (1..).zip(text.split(|&byte| byte == b'\n')) {
-            let wrong = |why: Problem| why.prefixed(format!("{}, line {line}: ", path.display()));
-            match trim(text) {
-                [] | [b'#' | b';', ..] => {}
-                [b'!', directive @ ..] => self.include(trim(directive), depth + 1, &wrong)?,
-                [b'[', rest @ ..] => match split_once(rest, |byte| byte == b']') {
-                    (name, Some(_)) => group = Some(Arc::from(trim_end(name))),
-                    (_, None) => return Err(wrong("missing ']' after the group name".into())),
-                },
-                _ if self.settings.len() >= MAX_SETTINGS => {
-                    return Err(wrong(
-                        "the option files have more than 100000 options".into(),
-                    ));
-                }
-                option => {
-                    let Some(group) = &group else {
-                        return Err(wrong("an option precedes the first [group]".into()));
-                    };
-                    let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
-                    self.settings.push(Setting {
-                        group: Arc::clone(group),
-                        name: trim(name).to_owned(),
-                        value: value.map(unquoted),
-                        file: path.to_owned(),
-                        line,
-                    });
+            match self.parse_line(trim(text), Place { path, line, depth }, &mut group) {
+                Ok(()) => {}
+                // Read on, because the rest of the file may have a group that is used.
+                Err(Fault::Mistake(why)) if depth > 0 => _ = first_mistake.get_or_insert(why),
+                Err(Fault::Mistake(why) | Fault::Fatal(why)) => return Err(why),
+            }
+        }
+
+        match first_mistake {
+            None => {}
+            // Without the file, a setting such as `ssl-mode` might be dropped.
+            Some(why) if self.used_groups_seen > used_groups_before => return Err(why),
+            Some(why) => {
+                let warning = format!("an included option file is ignored: {why}");
+                if !self.left_out.contains(&warning) {
+                    self.left_out.push(warning);
                 }
             }
         }
         Ok(())
     }
 
-    /// Follows `!include FILE` or `!includedir DIR`. A missing file is ignored, but a
-    /// missing directory is an error.
-    fn include(
+    /// `group` is the one that the line is in, and changes if the line begins another.
+    fn parse_line(
         &mut self,
-        directive: &[u8],
-        depth: usize,
-        wrong: &dyn Fn(Problem) -> Problem,
-    ) -> ParseResult {
+        text: &[u8],
+        place: Place<'_>,
+        group: &mut Option<Arc<[u8]>>,
+    ) -> Result<(), Fault> {
+        match text {
+            [] | [b'#' | b';', ..] => Ok(()),
+            [b'!', directive @ ..] => self.include(trim(directive), place),
+            // From MariaDB 11.4.10 on. It skips what cannot be read.
+            [b'?', directive @ ..] if trim(directive).starts_with(b"includedir") => {
+                match self.include(trim(directive), place) {
+                    Err(Fault::Mistake(_)) => Ok(()),
+                    result => result,
+                }
+            }
+            [b'[', rest @ ..] => {
+                if let (name, Some(_)) = split_once(rest, |byte| byte == b']') {
+                    *group = Some(self.begin_group(trim_end(name)));
+                    return Ok(());
+                }
+
+                // `[client` and `[client}` are still meant as that group.
+                let (name, _) = split_once(rest, |byte| is_space(byte) || b"[})#;".contains(&byte));
+                *group = Some(self.begin_group(name));
+                let why = place.error("missing ']' after the group name");
+                Err(Fault::Mistake(why))
+            }
+            option => self.add_setting(option, place, group.as_ref()),
+        }
+    }
+
+    fn begin_group(&mut self, name: &[u8]) -> Arc<[u8]> {
+        let mut used_groups = self.used_groups.iter();
+        if used_groups.any(|used| name.eq_ignore_ascii_case(used.as_bytes())) {
+            self.used_groups_seen += 1;
+        }
+        Arc::from(name)
+    }
+
+    fn add_setting(
+        &mut self,
+        option: &[u8],
+        place: Place<'_>,
+        group: Option<&Arc<[u8]>>,
+    ) -> Result<(), Fault> {
+        if self.settings.len() >= MAX_SETTINGS {
+            let why = place.error("the option files have more than 100000 options");
+            return Err(Fault::Fatal(why));
+        }
+
+        let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
+        let Some(group) = group else {
+            let why = place.error("an option precedes the first [group]");
+            if sets_tls_of_clients(trim(name)) {
+                return Err(Fault::Fatal(why));
+            }
+            return Err(Fault::Mistake(why));
+        };
+
+        self.settings.push(Setting {
+            group: Arc::clone(group),
+            name: trim(name).to_owned(),
+            value: value.map(unquoted),
+            file: place.path.to_owned(),
+            line: place.line,
+        });
+        Ok(())
+    }
+
+    /// Follows `!include FILE` or `!includedir DIR`. A missing file is ignored, but a
+    /// missing directory is a mistake.
+    fn include(&mut self, directive: &[u8], place: Place<'_>) -> Result<(), Fault> {
         let (word, path) = split_once(directive, is_space);
         // MySQL's clients ignore unknown directives.
         if !matches!(word, b"include" | b"includedir") {
             return Ok(());
         }
-        let path = path.ok_or_else(|| wrong("'!include' and '!includedir' need a path".into()))?;
+        let Some(path) = path else {
+            let why = place.error("'!include' and '!includedir' need a path");
+            return Err(Fault::Mistake(why));
+        };
         let path = Path::new(OsStr::from_bytes(trim(path)));
 
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
-            return Err(wrong(problem!(
+            return Err(Fault::Fatal(place.error(problem!(
                 "too many includes",
                 "check for a file that includes itself, directly or indirectly"
-            )));
+            ))));
         }
+        let depth = place.depth + 1;
         if depth >= MAX_DEPTH {
             self.note_include_too_deep(path);
             return Ok(());
         }
 
-        if word == b"include" {
-            self.read_optional(path, depth)
+        let files = if word == b"include" {
+            BTreeSet::from([path.to_owned()])
         } else {
-            self.read_directory(path, depth)
-        }
-    }
-
-    /// Reads the `.cnf` files of a directory, in the order of their names.
-    fn read_directory(&mut self, directory: &Path, depth: usize) -> ParseResult {
-        let files: BTreeSet<PathBuf> = fs::read_dir(expand_home(directory))
-            .map_err(unreadable_error(directory))?
-            .filter_map(|entry| Some(entry.ok()?.path()))
-            .filter(|file| file.extension().is_some_and(|end| end == "cnf"))
-            .collect();
-
+            option_files_in(path).map_err(|why| Fault::Mistake(place.error(why)))?
+        };
         for file in &files {
-            self.read_optional(file, depth)?;
+            self.read_optional(file, depth).map_err(Fault::Fatal)?;
         }
         Ok(())
     }
@@ -201,6 +274,39 @@ impl Found {
 }
 
 type ParseResult = Result<(), Problem>;
+
+/// Where a line is.
+#[derive(Clone, Copy)]
+struct Place<'a> {
+    path: &'a Path,
+    line: usize,
+    /// How many includes lead to its file.
+    depth: usize,
+}
+
+impl Place<'_> {
+    fn error(self, why: impl Into<Problem>) -> Problem {
+        let place = format!("{}, line {}: ", self.path.display(), self.line);
+        why.into().prefixed(place)
+    }
+}
+
+/// Returns the `.cnf` files of a directory, in the order of their names.
+fn option_files_in(directory: &Path) -> Result<BTreeSet<PathBuf>, Problem> {
+    let files = fs::read_dir(expand_home(directory))
+        .map_err(unreadable_error(directory))?
+        .filter_map(|entry| Some(entry.ok()?.path()))
+        .filter(|file| file.extension().is_some_and(|end| end == "cnf"))
+        .collect();
+    Ok(files)
+}
+
+/// No server has these options, so a file that has one outside a group has lost its `[client]`.
+fn sets_tls_of_clients(name: &[u8]) -> bool {
+    let name = String::from_utf8_lossy(name).replace('_', "-");
+    let name = name.trim_start_matches("loose-");
+    ["ssl-mode", "ssl-verify-server-cert"].contains(&name)
+}
 
 fn unreadable_error(path: &Path) -> impl FnOnce(io::Error) -> Problem {
     move |cause| {
@@ -333,6 +439,67 @@ mod tests {
             assert!(error.contains(&format!("a.cnf, line {line}: ")), "{error}");
             assert!(!error.contains("s3cret"), "{error}");
         }
+    }
+
+    /// Reads a file that has `directive` for a folder with this one file, and then a setting.
+    fn read_with_included(directive: &str, included: &str) -> Result<Found, Problem> {
+        let folder = tempfile::tempdir().expect("a folder");
+        let place = folder.path().to_str().expect("UTF-8");
+        let write = |name: &str, text: &str| {
+            fs::write(folder.path().join(name), text.replace("DIR", place)).expect("a file");
+        };
+        write("main", &format!("{directive}\n[client]\nuser=me\n"));
+        write("included.cnf", included);
+        write("nested", "[client]\nssl-mode=required\n");
+
+        let mut found = Found::for_groups(vec!["client".to_owned()]);
+        found.read_named(&folder.path().join("main"))?;
+        Ok(found)
+    }
+
+    #[test]
+    fn a_mistake_in_an_included_file_for_the_server_is_one_warning() {
+        for included in [
+            "max_connections=500\nport=3307\n",
+            "[mysqld\nssl-ca=/ca\n",
+            "!include\n[mysqld]\n",
+            "!includedir DIR/nowhere\n",
+        ] {
+            for directive in ["!includedir DIR", "!include DIR/included.cnf"] {
+                let found = read_with_included(directive, included).expect(included);
+                let [warning] = &found.left_out[..] else {
+                    panic!("{included}: {:?}", found.left_out);
+                };
+                assert!(warning.contains("included.cnf, line 1: "), "{warning}");
+                assert_eq!(found.settings.last().expect("a setting").name, b"user");
+            }
+        }
+    }
+
+    #[test]
+    fn a_mistake_in_an_included_file_is_an_error_if_a_setting_could_be_dropped() {
+        for included in [
+            "max_connections=500\n[client]\nssl-mode=required\n",
+            "[CLIENT]\nuser=a\n[mysqld\n",
+            "[client\nssl-mode=required\n",
+            "[client}\nssl-mode=required\n",
+            "max_connections=500\nssl_mode = required\n",
+            "max_connections=500\n!include DIR/nested\n",
+        ] {
+            for directive in ["!includedir DIR", "?includedir DIR"] {
+                let error = read_with_included(directive, included).expect_err(included);
+                assert!(error.to_string().contains("included.cnf, line "), "{error}");
+            }
+        }
+    }
+
+    #[test]
+    fn mariadbs_optional_includedir_is_followed_and_may_be_missing() {
+        for (directive, settings) in [("?includedir DIR", 2), ("?includedir DIR/nowhere", 1)] {
+            let found = read_with_included(directive, "[client]\nport=1\n").expect(directive);
+            assert_eq!((found.settings.len(), found.left_out.len()), (settings, 0));
+        }
+        assert!(read_with_included("!includedir DIR/nowhere", "").is_err());
     }
 
     #[test]

@@ -246,3 +246,20 @@ fn login_works_with_or_without_the_file_in_mysql_home() {
         run.args(["run", "--key", "k", "true"]).run().code(status);
     }
 }
+
+#[test]
+fn a_mistake_in_an_included_file_stops_a_job_only_if_dblock_reads_one_of_its_groups() {
+    let (store, home) = (TestStore::on_one_server(), cleanup::directory());
+    let write = |name: &str, text: &str| fs::write(home.path().join(name), text).expect("a file");
+    write("main", "!includedir ~/\n");
+
+    for (group, status) in [("mysqld", 0), ("client", 78), ("dblock_test", 78)] {
+        write("tuning.cnf", &format!("max_connections=500\n[{group}]\n"));
+        let run = store.run("k").env("HOME", home.path());
+        run.args(["--defaults-file=~/main", "--defaults-group-suffix=_test"])
+            .job("true")
+            .run()
+            .code(status)
+            .one_line(&["tuning.cnf, line 1: an option precedes"]);
+    }
+}
