@@ -133,6 +133,17 @@ fn a_line_of_a_pgpass_is_only_for_its_own_host_port_database_and_user() {
 }
 
 #[test]
+fn the_colons_of_an_address_in_a_pgpass_need_no_escapes() {
+    for host in ["::1", r"\:\:1"] {
+        let passwords = crate::store::Passwords(format!("{host}:5432:ops:jobs:s3cret"));
+        let find = |host| passwords.find([host, "5432", "ops", "jobs"]);
+        assert_eq!(find("::1").as_deref(), Some("s3cret"), "{host}");
+        assert_eq!(find("::12"), None, "{host}");
+        assert_eq!(find("::"), None, "{host}");
+    }
+}
+
+#[test]
 fn pgpassword_is_either_for_the_store_or_for_the_job() {
     for (variable, is_for_store) in [
         (("PGHOST", "db.a.test"), true),

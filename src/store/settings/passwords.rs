@@ -13,7 +13,7 @@ impl Passwords {
             .filter(|line| !line.starts_with('#'))
             .find_map(|line| rest_of_matching_line(line, login))?;
 
-        let (password, _) = split_field(rest);
+        let password = first_field(rest);
         if password.is_empty() {
             return None;
         }
@@ -21,26 +21,33 @@ impl Passwords {
     }
 }
 
-/// Returns the rest of a line if its first four fields match. The field `*` matches anything.
-fn rest_of_matching_line<'a>(mut line: &'a str, login: [&str; 4]) -> Option<&'a str> {
-    for wanted in login {
-        let (text, rest) = split_field(line);
-        if text != wanted && !line.starts_with("*:") {
-            return None;
-        }
-        line = rest?;
-    }
-    Some(line)
+/// Returns the rest of a line if its first four fields match.
+fn rest_of_matching_line<'a>(line: &'a str, login: [&str; 4]) -> Option<&'a str> {
+    login.into_iter().try_fold(line, rest_after_matching_field)
 }
 
-/// Returns the first field without its escapes, and what follows its colon.
-fn split_field(line: &str) -> (String, Option<&str>) {
+/// Returns what follows the first field, if that is `wanted` or `*`. As in libpq, a colon ends the
+/// field only once all of `wanted` has matched, so `::1` needs no escapes.
+fn rest_after_matching_field<'a>(line: &'a str, wanted: &str) -> Option<&'a str> {
+    if let Some(rest) = line.strip_prefix("*:") {
+        return Some(rest);
+    }
+
+    let mut rest = line;
+    for c in wanted.chars() {
+        let unescaped = rest.strip_prefix('\\').unwrap_or(rest);
+        rest = unescaped.strip_prefix(c)?;
+    }
+    rest.strip_prefix(':')
+}
+
+/// Returns the first field without its escapes.
+fn first_field(line: &str) -> String {
     let mut text = String::new();
     let mut rest = line.chars();
     loop {
         match rest.next() {
-            None => return (text, None),
-            Some(':') => return (text, Some(rest.as_str())),
+            None | Some(':') => return text,
             Some('\\') => text.push(rest.next().unwrap_or('\\')),
             Some(other) => text.push(other),
         }
