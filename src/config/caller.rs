@@ -33,11 +33,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
     }
     .fitted());
 
-    let uid = nix::unistd::geteuid();
-    let user = match User::from_uid(uid) {
-        Ok(Some(user)) => user.name,
-        _ => uid.to_string(),
-    };
+    let user = name_or_number(nix::unistd::geteuid());
     let host = nix::unistd::gethostname().unwrap_or_default();
 
     Claimant {
@@ -71,8 +67,15 @@ fn login_name() -> Option<String> {
     let text = std::fs::read_to_string("/proc/self/loginuid").ok()?;
     // The highest number stands for a process without a login.
     let uid = text.trim().parse().ok().filter(|uid| *uid != u32::MAX)?;
-    let user = User::from_uid(Uid::from_raw(uid)).ok()??;
-    Some(user.name)
+    Some(name_or_number(Uid::from_raw(uid)))
+}
+
+/// The packaged program finds names only in /etc/passwd, so an account from LDAP has none.
+fn name_or_number(uid: Uid) -> String {
+    match User::from_uid(uid) {
+        Ok(Some(user)) => user.name,
+        _ => uid.to_string(),
+    }
 }
 
 /// Returns the page of the CI build that these variables describe.

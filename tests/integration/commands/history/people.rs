@@ -82,6 +82,20 @@ fn the_login_counts_if_root_has_run_sudo() {
 }
 
 #[test]
+fn a_login_without_a_name_is_recorded_as_its_number() {
+    let log_in = "printf 1234567 >/proc/self/loginuid";
+    if !Dblock::shell(log_in).run().exit_status().success() {
+        return skipped("cannot set the login uid");
+    }
+
+    let fleet = Fleet::embedded();
+    let script = format!("{log_in}; exec dblock run --key $K {NIGHTLY} --trigger manual -- true");
+    let call = fleet.shell(&format!("sh -c {}", quoted(&script)));
+    call.run().code(0);
+    assert_eq!(last_entry(&fleet)["note"], "by hand: 1234567");
+}
+
+#[test]
 fn operators_commands_record_the_person_but_a_block_only_in_a_terminal() {
     let fleet = Fleet::embedded();
     let is_by_alice = |outcome: &str| {
