@@ -8,6 +8,7 @@ use crate::crontab::check::review::{Review, review_conversions};
 use crate::crontab::check::status::check_hidden_statuses;
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::{Doubt, find_doubts};
+use crate::crontab::judge::worker::remark_on_worker;
 use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::directives::named_key;
@@ -323,6 +324,13 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
         proposal.reasons.splice(..0, warning);
     }
 
+    if let Some(remark) = remark_on_worker(job) {
+        let position = match proposal.line_instead {
+            Some(_) => 0,
+            None => proposal.reasons.len(),
+        };
+        proposal.reasons.insert(position, remark.to_owned());
+    }
     if job_key.has_secret && leads_to_lock {
         let reason = format!("{}, so you have to name the job", remedies::SECRET_IN_KEY);
         proposal.reasons.insert(0, reason);

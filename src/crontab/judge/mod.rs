@@ -7,9 +7,11 @@
 //! | `probably_local.rs` | commands that seem to |
 //! | `script.rs` | the scripts that a job starts |
 //! | `result_test.rs` | tests that only look at the job's result |
+//! | `worker.rs` | entries that may keep a worker running |
 
 pub(super) mod certainly_local;
 pub(super) mod doubts;
 pub(super) mod probably_local;
 mod result_test;
 mod script;
+pub(super) mod worker;

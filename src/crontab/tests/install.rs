@@ -111,6 +111,30 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
     }
 }
 
+#[test]
+fn a_minutely_line_with_flock_n_gets_a_remark_on_workers_and_keeps_its_proposal() {
+    for (line, may_be_worker) in [
+        ("* * * * * flock -n /l php artisan queue:work", true),
+        ("*/1 * * * * cd /srv && /usr/bin/flock -xn /l ./work", true),
+        ("* * * * * flock /l /opt/work -n", false),
+        ("*/5 * * * * flock -n /l /opt/work", false),
+    ] {
+        let text = format!("{line}\n");
+        let is_remark = |text: &String| text.ends_with("write it with --service instead");
+
+        let proposal = proposals(&text).remove(0);
+        assert_eq!(proposal.placement, Placement::OneHost, "{line}");
+        assert_eq!(proposal.reasons.iter().any(is_remark), may_be_worker);
+        assert_eq!(proposal.needs_only_confirmation(), !may_be_worker);
+
+        let filtered = converted(&text, None).expect(line);
+        let mut notes = filtered.notes.iter();
+        assert_eq!(notes.any(|note| is_remark(&note.text)), may_be_worker);
+        assert_eq!(filtered.undecided, []);
+        assert_eq!(installed(&text, None), filtered.text);
+    }
+}
+
 const MIXED: &str = "\
     0 2 * * * /opt/report.sh\n\
     # Logs\n\

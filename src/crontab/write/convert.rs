@@ -10,6 +10,7 @@ use super::wrapper::{ConvertOptions, Mode, Wrapper, locked_part};
 use crate::crontab::host::{CronHost, path_of_job};
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::find_doubts;
+use crate::crontab::judge::worker::remark_on_worker;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::command;
@@ -319,6 +320,9 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
 
     if let Some(note) = note_on_first_word(job, &wrapper.tokens[0], host) {
         changes.notes.push(note);
+    }
+    if let Some(remark) = remark_on_worker(job) {
+        changes.add_note(job, remark);
     }
     if job_key.had_password {
         let warning = format!("warning: {}", remedies::CHANGED_KEY_WARNING);
