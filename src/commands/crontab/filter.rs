@@ -22,6 +22,7 @@ use crate::config;
 use crate::crontab::{self, ExpectedJob, KeyDoubt, LineNote, Mode, StoredJobs, Table};
 use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
+use crate::system::clock;
 use crate::system::shell::quote;
 
 /// Prints the converted crontab, or with `--undo` the restored one. After an error, or even a panic,
@@ -273,7 +274,7 @@ fn declare_jobs(
     let crontab_name = input.name(machine);
     let declarer = declare::crontab_identity(args.prefix.as_deref(), &crontab_name);
     let jobs_in_store = declare::stored_jobs(session, &declarer)?;
-    let notices = declare::declare(session, jobs, &declarer)?;
+    let notices = declare::declare(session, jobs, &declarer, clock::host_time())?;
 
     let stored = StoredJobs::new(&jobs_in_store, jobs, declarer.crontab);
     let mut messages = vec![format!("jobs declared: {}", jobs.len())];

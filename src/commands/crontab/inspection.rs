@@ -21,7 +21,7 @@ use crate::output::Console;
 use crate::problem::problem;
 use crate::records::Conversion;
 use crate::schedule::Declarer;
-use crate::system::fork;
+use crate::system::{clock, fork};
 
 /// The stores that the jobs of a crontab use.
 pub(super) struct Stores<'a> {
@@ -184,28 +184,45 @@ impl Stores<'_> {
             self.ask_fallback_store(|session| self.store_answers(session, answers));
         }
 
-        let mut count = 0;
-        let mut messages = Vec::new();
-        for (launch, indices) in launches {
-            let notices = run_as_cron(
-                launch,
-                &self.account(launch)?,
-                self.machine,
-                self.console,
-                |session| {
-                    // The inspection has printed the warnings about the settings.
-                    fork::redirect_streams_to_null();
-                    let own = indices.iter().map(|index| &jobs[*index]);
-                    let notices = declare::declare(session, own, &self.declarer)?;
-                    self.store_answers(session, answers)?;
-                    Ok(notices)
-                },
-            )?;
-            count += indices.len();
-            messages.extend(notices);
-        }
+        let count: usize = launches.iter().map(|(_, indices)| indices.len()).sum();
+        let now = clock::host_time();
+        let mut messages = self.ask_each_store(jobs, launches, |session, jobs_of_store| {
+            let notices = declare::declare(session, jobs_of_store, &self.declarer, now)?;
+            self.store_answers(session, answers)?;
+            Ok(notices)
+        })?;
 
         messages.insert(0, format!("jobs declared: {count}"));
+        Ok(messages)
+    }
+
+    /// Returns what [`Self::declare`] would say about the jobs that get new times.
+    pub(super) fn preview_moves(&self, jobs: &[ExpectedJob<'_>]) -> Result<Vec<String>, Error> {
+        let launches = group_by_launch(jobs, self.machine);
+        let now = clock::host_time();
+        self.ask_each_store(jobs, launches, |session, jobs_of_store| {
+            declare::preview_moves(session, jobs_of_store, &self.declarer, now)
+        })
+    }
+
+    /// Runs a task with each store and its jobs, and returns the messages of all.
+    fn ask_each_store<'j>(
+        &self,
+        jobs: &'j [ExpectedJob<'j>],
+        launches: Vec<(&Launch<'_>, Vec<usize>)>,
+        task: impl Fn(&mut Session, Vec<&'j ExpectedJob<'j>>) -> Result<Vec<String>, Error>,
+    ) -> Result<Vec<String>, Error> {
+        let mut messages = Vec::new();
+        for (launch, indices) in launches {
+            let account = self.account(launch)?;
+            let in_silence = |session: &mut Session| {
+                // The inspection has printed the warnings about the settings.
+                fork::redirect_streams_to_null();
+                task(session, indices.iter().map(|index| &jobs[*index]).collect())
+            };
+            let of_store = run_as_cron(launch, &account, self.machine, self.console, in_silence)?;
+            messages.extend(of_store);
+        }
         Ok(messages)
     }
 

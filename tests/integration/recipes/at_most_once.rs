@@ -182,6 +182,26 @@ fn a_move_after_both_times_gives_each_month_one_run() {
 }
 
 #[test]
+fn the_dates_of_a_move_come_before_the_confirmation_and_declining_changes_nothing() {
+    let site = Site::with_entry();
+    site.at("2027-01-01 06:00").cron().run().code(0);
+    site.write_crontab(&site.entry().replacen("0 6 1", "0 6 5", 1));
+
+    site.at("2027-01-03 10:00");
+    for (answer, status) in [("no", 64), ("yes", 0)] {
+        let install = format!("echo {answer} | script -qec 'dblock crontab --install' /dev/null");
+        let screen = site.call(&install).run().code(status);
+
+        let words: Vec<_> = screen.text().split_whitespace().collect();
+        let text = words.join(" ");
+        let (before, after) = text.split_once("Install the new crontab?").expect(&text);
+        let dates = "has already run for 2027-01-01 06:00 CET, and is next due at 2027-01-05";
+        assert!(before.contains(dates), "{text}");
+        assert!(!after.contains("has already run"), "{text}");
+    }
+}
+
+#[test]
 fn status_offers_no_rerun_that_a_move_has_made_impossible() {
     for has_failed in [true, false] {
         let site = Site::with_entry();

@@ -44,6 +44,8 @@ pub(super) struct InstallPlan {
     pub postponed: Vec<String>,
     /// The answers to store for the other hosts.
     pub answers: Option<Conversion>,
+    /// The messages of the declaration that the user has seen in advance.
+    shown_moves: Vec<String>,
     pub is_confirmed: bool,
 }
 
@@ -265,6 +267,8 @@ impl Installer<'_> {
         self.warn_of_mistakes(&draft, &proposals)?;
 
         let text = converted.text_with_additions(&additions);
+        let shown_moves = self.show_moves(&text)?;
+
         let mut remarks: Vec<_> = inspection.remarks.iter().cloned().collect();
         let mut named_keys = inspection.removed_keys.clone();
         for key in crontab::abandoned_keys(&self.table, &converted) {
@@ -280,6 +284,7 @@ impl Installer<'_> {
             text,
             remarks,
             postponed: self.describe_postponed_jobs(&proposals, &draft, &additions),
+            shown_moves,
             is_confirmed: false,
         })
     }
@@ -318,6 +323,21 @@ impl Installer<'_> {
         for addition in additions {
             self.dialogue.show_addition(addition);
         }
+    }
+
+    /// Shows the last and the next due time of each `--at-most-once` job that gets new times, while
+    /// the user can still decline. Returns those messages.
+    fn show_moves(&self, text: &str) -> Result<Vec<String>, Error> {
+        if self.args.yes {
+            return Ok(Vec::new());
+        }
+
+        let moves = self.with_jobs(text, |jobs| self.stores.preview_moves(jobs))?;
+        for message in &moves {
+            self.dialogue.blank_line();
+            self.dialogue.say(message);
+        }
+        Ok(moves)
     }
 
     /// Shows the jobs that are not routine, and lets the user decide about them.
@@ -434,9 +454,11 @@ impl Installer<'_> {
 
     /// Declares the jobs, and returns the messages for the user.
     pub(super) fn declare(&self, plan: &InstallPlan) -> Result<Vec<String>, Error> {
-        self.with_jobs(&plan.text, |jobs| {
+        let mut messages = self.with_jobs(&plan.text, |jobs| {
             self.stores.declare(jobs, plan.answers.as_ref())
-        })
+        })?;
+        messages.retain(|message| !plan.shown_moves.contains(message));
+        Ok(messages)
     }
 
     /// Converts the crontab and inspects its stores. Reuses the `earlier` inspection if the text is
