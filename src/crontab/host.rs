@@ -11,6 +11,9 @@ pub(crate) trait CronHost: NameLookup {
     /// Returns whether the machine's cron is Debian's, or would be once it is installed.
     fn has_debian_cron(&self) -> bool;
 
+    /// Returns whether the machine has the program through which cron sends mail.
+    fn can_send_mail(&self) -> bool;
+
     /// Returns how BusyBox's crond would behave on this machine.
     fn busybox(&self) -> &BusyBoxCron;
 

@@ -12,7 +12,7 @@ use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
 use super::busybox::{self, has_busybox};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
-use crate::commands::local::programs::{find_in_path, is_program};
+use crate::commands::local::programs::{can_send_mail, find_in_path, is_program};
 use crate::commands::shared::settings_check;
 use crate::config::{self, ConfigError, FileCache, Sources};
 use crate::crontab::{
@@ -187,6 +187,10 @@ impl CronHost for Machine {
     fn has_debian_cron(&self) -> bool {
         // Debian's daemon is named cron. Those of cronie and BusyBox are named crond.
         Path::new("/etc/debian_version").exists() && !is_program(Path::new("/usr/sbin/crond"))
+    }
+
+    fn can_send_mail(&self) -> bool {
+        can_send_mail()
     }
 
     fn busybox(&self) -> &BusyBoxCron {

@@ -12,6 +12,7 @@ use crate::crontab::host::{
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::{Doubt, find_doubts};
 use crate::crontab::note::LineNote;
+use crate::crontab::read::alert::leaves_alerts_to_cron;
 use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::command::can_run_without_shell;
 use crate::crontab::read::directives::{named_keys, options_in_comment};
@@ -32,6 +33,7 @@ pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let named = named_keys(table);
     for job in &table.jobs {
         mentions.extend(check_ignored_path_line(job, host));
+        mentions.extend(check_missing_mail_program(job, host));
         mentions.extend(check_comment_is_applied(job, &named));
         match options_in_comment(job) {
             Ok(_) => {
@@ -101,6 +103,18 @@ fn check_ignored_path_line(job: &JobLine<'_>, host: &dyn CronHost) -> Option<Lin
         "BusyBox's crond ignores a PATH line before version 1.36, so it may not find {program}; \
          use the full path to the program"
     )))
+}
+
+fn check_missing_mail_program(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    if !leaves_alerts_to_cron(job) || job.has_own_skip_comment() || host.can_send_mail() {
+        return None;
+    }
+
+    Some(job.note(
+        "cron cannot mail these alerts, because this host has no sendmail; install a mail server, \
+         or send the alerts with --command; if your cron logs them and something monitors that \
+         log, put '# dblock: skip' above this entry",
+    ))
 }
 
 /// Returns a note on a line of dblock that was copied from a user's crontab into /etc/cron.d.

@@ -51,6 +51,15 @@ pub(in crate::crontab) fn why_mail_reaches_nobody(job: &JobLine<'_>) -> Option<&
     }
 }
 
+/// Returns whether an entry starts `dblock alert`, and leaves the delivery of its messages to cron.
+pub(in crate::crontab) fn leaves_alerts_to_cron(job: &JobLine<'_>) -> bool {
+    let Some(rest) = tokens_after_alert(job) else {
+        return false;
+    };
+    let mut own = rest.iter().take_while(|token| !token.is_control());
+    !own.any(ShellToken::redirects_output) && !rest.iter().any(may_deliver_alerts)
+}
+
 /// Returns why nobody gets the messages of an entry with `dblock alert`, if the crontab shows that.
 pub(in crate::crontab) fn why_alerts_are_discarded(job: &JobLine<'_>) -> Option<Discarded> {
     let rest = tokens_after_alert(job)?;

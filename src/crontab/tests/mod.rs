@@ -53,6 +53,10 @@ impl CronHost for FakeHost {
         false
     }
 
+    fn can_send_mail(&self) -> bool {
+        true
+    }
+
     fn busybox(&self) -> &BusyBoxCron {
         static BUSYBOX: LazyLock<BusyBoxCron> = LazyLock::new(|| BusyBoxCron {
             obeys_path_line: Some(true),

@@ -4,7 +4,6 @@ use anyhow::Error;
 
 use super::{Candidate, Installer, Replies};
 use crate::commands::crontab::inspection::Inspection;
-use crate::commands::local::programs::can_send_mail;
 use crate::crontab::{Addition, AlertOffer, CronHost as _, Draft, ExpectedJob, Proposal, Table};
 use crate::records::Conversion;
 
@@ -133,7 +132,7 @@ impl Installer<'_> {
                 if let Some(recipient) = sole_recipient {
                     self.dialogue.explain_sole_recipient(&recipient);
                 }
-                let ask = || self.dialogue.wants_alerts(can_send_mail());
+                let ask = || self.dialogue.wants_alerts(self.machine.can_send_mail());
                 if replies.adopt_or_ask(|conversion| &mut conversion.alert, ask)? {
                     additions.push(addition);
                 }

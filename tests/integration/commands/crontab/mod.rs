@@ -8,6 +8,7 @@ mod fleet;
 mod input;
 mod install;
 mod keys_of_others;
+mod mail;
 mod manual;
 mod questions;
 mod real_cron;
