@@ -7,7 +7,7 @@
 //! [`advice_counted_by_strict`] changes an exit status.
 
 use super::calls::advice_on_calls;
-use super::date_tests::check_date_tests_under_lock;
+use super::dated_jobs::check_date_tests_under_lock;
 use super::host_checks::advice_on_host_check;
 use super::passwords::check_mailed_passwords;
 use super::preferences::check_preferred_hosts;

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::calls::{has_process_substitution, mistake_in_call};
-use super::date_tests::check_starts_before_date_tests;
+use super::dated_jobs::check_starts_before_date_tests;
 use crate::crontab::host::{CronHost, StoreSetting, path_of_job};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;

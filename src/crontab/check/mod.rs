@@ -10,7 +10,7 @@
 //! | `refusals.rs`, `time_fields.rs` | the lines that cron refuses or misreads |
 //! | `shells.rs`, `comments.rs` | a `SHELL` that cron cannot start; a comment whose options are not in its line |
 //! | `host_checks.rs`, `recipients.rs` | the advice on a check that may choose the host, and on alert entries that share a recipient |
-//! | `date_tests.rs` | a date test under the lock, or in front of an entry that starts too rarely |
+//! | `dated_jobs.rs` | a date test under the lock, or in front of an entry that starts too rarely |
 //! | `passwords.rs` | the advice on a password that cron would mail |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
@@ -18,7 +18,7 @@
 pub(super) mod advice;
 mod calls;
 mod comments;
-mod date_tests;
+mod dated_jobs;
 pub(super) mod flocks;
 pub(super) mod host_checks;
 pub(super) mod mistakes;

@@ -3,8 +3,8 @@
 
 use std::fmt;
 
+use super::own_result::tests_only_its_result;
 use super::probably_local::{Upkeep, find_upkeep};
-use super::result_test::tests_only_its_result;
 use super::script::{ScriptFile, read_scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test_operator_position;

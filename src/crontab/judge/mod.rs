@@ -6,12 +6,12 @@
 //! | `certainly_local.rs` | commands that certainly serve only their host |
 //! | `probably_local.rs` | commands that seem to |
 //! | `script.rs` | the scripts that a job starts |
-//! | `result_test.rs` | tests that only look at the job's result |
+//! | `own_result.rs` | tests that only look at the job's result |
 //! | `worker.rs` | entries that may keep a worker running |
 
 pub(super) mod certainly_local;
 pub(super) mod doubts;
+mod own_result;
 pub(super) mod probably_local;
-mod result_test;
 mod script;
 pub(super) mod worker;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::comments::add_to_comment;
-use super::date_tests::{MovableTest, movable_date_tests};
 use super::keys::{JobKey, Keys, restore_date_test};
+use super::movable_dates::{MovableTest, movable_date_tests};
 use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper, locked_part};
 use crate::crontab::host::{CronHost, path_of_job};

@@ -5,7 +5,7 @@ use crate::crontab::read::date_test::has_date_test;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::scheduled::ScheduledLine;
 use crate::crontab::read::table::Table;
-use crate::crontab::write::date_tests::movable_date_tests;
+use crate::crontab::write::movable_dates::movable_date_tests;
 use crate::script::syntax::span_of;
 
 /// Returns a warning for each entry that tests the date only once it has the lock.
