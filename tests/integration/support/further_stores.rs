@@ -1,5 +1,5 @@
-//! The servers other than MariaDB. `tests/run` goes by a test's name to fetch them, and to keep the
-//! test out of the quick level.
+//! The servers other than MariaDB. `tests/levels` goes by a test's name to have them fetched, and to keep
+//! the test out of the quick level.
 
 use std::thread;
 
