@@ -39,21 +39,12 @@ groups:
           severity: warning
         annotations:
           summary: "The store has no record of {{ $labels.key }}; check the key in the entry for dblock metrics"
-      # 0 is none, 1 maintenance, 2 a warning and 3 critical. Hosts of 0.2.3 or older export only
-      # the diagnosis, which counts if no newer host reports the key.
+      # 0 is none, 1 maintenance, 2 a warning and 3 critical.
       - record: key:dblock_key_severity:max
         expr: |
           max without (instance) (
             dblock_key_severity
               unless ignoring (key) time() - dblock_collected_timestamp_seconds > 600
-          )
-          or
-          max without (instance, diagnosis) (
-            (
-              3 * dblock_key_trouble{diagnosis!~"MISSED|MISMATCH"}
-                or 2 * dblock_key_trouble{diagnosis="MISMATCH"}
-            )
-              unless ignoring (key, diagnosis) time() - dblock_collected_timestamp_seconds > 600
           )
       # A job that keeps failing is not critical during each new try, so `for` would begin again
       # and again. This fires after five critical minutes within an hour, and until there has been

@@ -23,7 +23,7 @@ pub(super) struct Database {
     pub(super) name: String,
     /// The sockets that `localhost` may mean to MySQL's clients.
     pub(super) sockets: Vec<String>,
-    /// The fallback port if TLS is required on a socket. Version 0.1 connects to this port instead.
+    /// The fallback port if TLS is required on a socket.
     pub(super) port: Option<LocalPort>,
     pub(super) public_key: ServerKey,
     /// Whether a user-level lock protects each lease.

@@ -18,7 +18,7 @@ use super::facts::{GlobalValues, is_galera, is_on};
 use super::primary::PrimarySearch;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
-use super::sql::{SQL, lock_name, lock_name_suffix};
+use super::sql::{lock_name, lock_name_suffix};
 use crate::lock::{Grant, Key, Ttl};
 use crate::problem::problem;
 use crate::store::net::Dialer;
@@ -154,23 +154,6 @@ impl RowLock {
         Ok(locked_slots != Some(0))
     }
 
-    /// Returns whether a host of version 0.1 holds the slot, which it does by locking a row.
-    pub(super) fn is_held_by_legacy_version(&mut self, key: &Key, slot: u16) -> bool {
-        let Some((connection, _)) = &mut self.held else {
-            return false;
-        };
-
-        let which = SQL.matches_slot_sql(key, slot);
-        let probe = format!(
-            "{ROLLBACK};\nSELECT slot FROM dblock_row_lock WHERE {which} FOR UPDATE NOWAIT;\n{ROLLBACK}"
-        );
-        let Err(error) = connection.query(&probe) else {
-            return false;
-        };
-        // ER_LOCK_NOWAIT, and MariaDB's ER_LOCK_WAIT_TIMEOUT. A new database has no such table.
-        error::as_server_error(&error).is_some_and(|refusal| matches!(refusal.code, 3572 | 1205))
-    }
-
     pub(super) fn release(&mut self) {
         if let Some((mut connection, name)) = self.held.take() {
             // Closing the connection would release the lock too, but a moment later.
@@ -228,7 +211,7 @@ pub(super) fn fitness_finding(settings: &GlobalValues) -> Option<Finding> {
 #[derive(Debug, PartialEq, Eq)]
 enum Fitness {
     Fit,
-    /// Percona XtraDB Cluster refuses user-level locks, but version 0.1 accepts `lock=row` there.
+    /// Percona XtraDB Cluster refuses user-level locks, so the lease alone protects the job there.
     LeaseOnly,
     ReadOnly,
     Unfit(&'static str),

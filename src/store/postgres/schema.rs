@@ -402,6 +402,14 @@ pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
     WHERE attnum>0 AND attrelid=\
     (SELECT oid FROM pg_class WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
 
+/// Returns whether the result of [`CONTEXT_PROBE`] shows a column.
+pub(super) fn has_column(probed: &StatementResult, name: &str) -> bool {
+    probed
+        .rows
+        .iter()
+        .any(|row| row.get("attname") == Some(name))
+}
+
 /// See [`Admin::pending_upgrade`](crate::store::contract::Admin::pending_upgrade).
 pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<Finding>> {
     let MissingParts { objects, columns } = find_missing(client)?;

@@ -12,8 +12,8 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
     Revocation, Token, Ttl, Waiter,
 };
-use crate::store::contract::{Admin, Link, Locks, Waiters};
-use crate::store::queue::{LookPlan, Queue, QueueStep, QueueStore, QueueView, step};
+use crate::store::contract::{Admin, Link, Locks};
+use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView};
 use crate::store::sql::{
     self, Exchange, Handle, KEYS_PER_CALL, LastRecords, LockTable, OnSuccessRow, Packet, Result,
     SqlClient, SqlState, SqlStore, StatementResult, Tables, read_holders, read_row,
@@ -471,16 +471,6 @@ impl Locks for PostgresStore {
     }
 }
 
-impl Waiters for PostgresStore {
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
-        step(self, waiter, limit)
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.client.waiters(key)
-    }
-}
-
 impl QueueStore for PostgresStore {
     fn queue(&mut self) -> &mut Queue {
         &mut self.queue.shared
@@ -578,10 +568,6 @@ impl Link for PostgresStore {
         self.client.dialer.take_connection_report()
     }
 
-    fn needs_disconnect(&self) -> bool {
-        true
-    }
-
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
         Some(self.client.canceller())
     }
@@ -598,14 +584,6 @@ impl SqlStore for PostgresStore {
         &mut self.state
     }
 
-    fn with_state_client<T>(
-        &mut self,
-        _: bool,
-        calls: impl FnOnce(&mut ReconnectingClient) -> T,
-    ) -> T {
-        calls(&mut self.client)
-    }
-
     fn writes_history(&self) -> bool {
         self.has_history
     }
@@ -614,24 +592,15 @@ impl SqlStore for PostgresStore {
         history::insert_entry_sql(entry)
     }
 
-    fn select_keys_sql(after: Option<&Key>, limit: u32) -> String {
-        history::select_keys_sql(after, limit)
-    }
+    const SELECT_KEYS_SQL: fn(Option<&Key>, u32) -> String = history::select_keys_sql;
 
-    fn enable_trimming_sql() -> String {
-        schema::enable_trimming_sql()
-    }
+    const ENABLE_TRIMMING_SQL: fn() -> String = schema::enable_trimming_sql;
 
     const LOGS_ERRORS: bool = true;
 
     const CONTEXT_PROBE: &str = schema::CONTEXT_PROBE;
 
-    fn has_column(probed: &StatementResult, name: &str) -> bool {
-        probed
-            .rows
-            .iter()
-            .any(|row| row.get("attname") == Some(name))
-    }
+    const HAS_COLUMN: fn(&StatementResult, &str) -> bool = schema::has_column;
 
     fn release_with_last_records(
         &mut self,
@@ -672,10 +641,6 @@ impl SqlStore for PostgresStore {
         } else {
             Released::NotHeld
         })
-    }
-
-    fn write_output(&mut self, update: String) -> Result<()> {
-        self.client.ask(update).map(drop)
     }
 
     fn count_skip(&mut self, upsert: String) -> Result<()> {

@@ -12,7 +12,7 @@
 //! | `packet.rs` | statements that go to a server together, and their results |
 //! | `server.rs` | the lock table on a server, and the meaning of answers |
 //! | `state_change.rs` | the conditional writes of a key's records |
-//! | `store.rs` | [`SqlStore`]: the schedules and the history of the stores with a server |
+//! | `store.rs` | [`SqlStore`]: the queue, the schedules and the history of the stores with a server |
 //! | `state.rs` | what such a store remembers between calls |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
 //! | `upgrade.rs` | the findings about tables of an earlier version |

@@ -1,4 +1,4 @@
-//! The schedules and the history of MySQL's and PostgreSQL's stores.
+//! The queue, the schedules and the history of MySQL's and PostgreSQL's stores.
 
 use std::collections::HashMap;
 use std::fmt::Debug;
@@ -13,7 +13,9 @@ use super::state::SqlState;
 use super::state_change::{StateChange, change_state, change_states};
 use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{End, Ends, Entry, Grant, Key, Now, Query, Released, Skip, Skips, retired_slots};
+use crate::lock::{
+    End, Ends, Entry, Grant, Key, Now, Query, Released, Skip, Skips, Waiter, retired_slots,
+};
 use crate::records::Mark;
 use crate::schedule;
 use crate::store::Declarations;
@@ -21,6 +23,7 @@ use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::contract::history::HostMatch;
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
 use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
+use crate::store::queue::{self, QueueStep, QueueStore};
 use crate::store::{HistoryPage, Result, Retention, RunContext, RunCounts, Span};
 
 /// What goes into the transaction of a release, so that the end of a run takes one commit.
@@ -67,9 +70,9 @@ impl LastRecords<'_> {
     }
 }
 
-/// A store on a SQL server. It gets [`Records`], [`History`] and `Backend` from this trait.
+/// A store on a SQL server. It gets [`Waiters`], [`Records`], [`History`] and `Backend` from this trait.
 pub(in crate::store) trait SqlStore:
-    Locks + Waiters + Admin + Link + Debug + Send
+    Locks + QueueStore + Admin + Link + Debug + Send
 {
     type Client: LockTable;
 
@@ -81,9 +84,11 @@ pub(in crate::store) trait SqlStore:
     /// to see all earlier commits, even on a server that is behind.
     fn with_state_client<T>(
         &mut self,
-        is_deciding: bool,
+        _is_deciding: bool,
         calls: impl FnOnce(&mut Self::Client) -> T,
-    ) -> T;
+    ) -> T {
+        calls(self.client())
+    }
 
     /// Returns whether this client adds to the history. It may read it either way.
     fn writes_history(&self) -> bool;
@@ -92,10 +97,10 @@ pub(in crate::store) trait SqlStore:
     fn insert_entry_sql(&self, entry: &Entry) -> String;
 
     /// Returns the query for [`History::known_keys`].
-    fn select_keys_sql(after: Option<&Key>, limit: u32) -> String;
+    const SELECT_KEYS_SQL: fn(after: Option<&Key>, limit: u32) -> String;
 
     /// Returns the statement for [`History::enable_trimming`].
-    fn enable_trimming_sql() -> String;
+    const ENABLE_TRIMMING_SQL: fn() -> String;
 
     /// A query that shows which columns of a [`RunContext`] the history has. The tables of an earlier
     /// version lack some. It waits for no lock.
@@ -106,11 +111,11 @@ pub(in crate::store) trait SqlStore:
     const LOGS_ERRORS: bool;
 
     /// Returns whether the result of `CONTEXT_PROBE` shows the column `name`.
-    fn has_column(probed: &StatementResult, name: &str) -> bool;
+    const HAS_COLUMN: fn(probed: &StatementResult, name: &str) -> bool;
 
     /// Returns as much of a context as the history has columns for.
     fn storable_columns(context: &RunContext, probed: &StatementResult) -> Option<Vec<Assignment>> {
-        Self::Client::SQL.storable_context(context, |name| Self::has_column(probed, name))
+        Self::Client::SQL.storable_context(context, |name| Self::HAS_COLUMN(probed, name))
     }
 
     /// Does what [`Locks::release`] does. With `last`, the answer is [`Released::NotHeld`] whenever
@@ -124,13 +129,19 @@ pub(in crate::store) trait SqlStore:
     ) -> Result<Released>;
 
     /// Executes the statement that adds a job's output to its entry.
-    fn write_output(&mut self, update: String) -> Result<()>;
+    fn write_output(&mut self, update: String) -> Result<()> {
+        self.client().ask(update).map(drop)
+    }
 
     /// Executes the statement that counts a skip.
-    fn count_skip(&mut self, upsert: String) -> Result<()>;
+    fn count_skip(&mut self, upsert: String) -> Result<()> {
+        self.client().ask(upsert).map(drop)
+    }
 
     /// Executes the statement that deletes old skip counters. After a failure, a later skip does it.
-    fn trim_skips(&mut self, deletion: String);
+    fn trim_skips(&mut self, deletion: String) {
+        self.client().ask(deletion).ok();
+    }
 
     /// Records the end of the lease that the grant has replaced. The first renewal may be too late for
     /// `history --follow`, which looks only for recent ends. After a failure, the entry is left to the
@@ -157,6 +168,16 @@ pub(in crate::store) trait SqlStore:
             let rule = |rows: &mut _, now| schedule::record_unscheduled_run_end(rows, entry, now);
             change_state(self.client(), key, &[], None, rule).ok();
         }
+    }
+}
+
+impl<S: SqlStore> Waiters for S {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
+        queue::step(self, waiter, limit)
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.client().waiters(key)
     }
 }
 
@@ -338,7 +359,7 @@ impl<S: SqlStore> History for S {
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
-        let query = S::select_keys_sql(after, limit);
+        let query = S::SELECT_KEYS_SQL(after, limit);
         self.client().select(&[query], |row| row.key())
     }
 
@@ -383,7 +404,7 @@ impl<S: SqlStore> History for S {
     }
 
     fn enable_trimming(&mut self) -> Result<()> {
-        self.client().ask(S::enable_trimming_sql()).map(drop)
+        self.client().ask(S::ENABLE_TRIMMING_SQL()).map(drop)
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<()> {

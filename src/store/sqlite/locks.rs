@@ -26,14 +26,6 @@ pub(super) struct NextToken {
     is_first_of_boot: bool,
 }
 
-/// Returns the tables that hold the row of a grant.
-fn tables_for(grant: &Grant) -> &'static [&'static str] {
-    match grant.slot {
-        SCHEDULE_SLOT => &["dblock_schedule", "dblock_lock"],
-        _ => &["dblock_lock"],
-    }
-}
-
 impl Transaction<'_> {
     /// Applies a rule to the rows of a key, and writes the changes.
     pub(super) fn apply<T>(
@@ -92,18 +84,18 @@ impl Transaction<'_> {
         let mut columns = SQL.lock_columns(row);
         columns.push(("boot_id", boot_id_sql));
         columns.push(("granted_at", row.granted_at.to_string()));
-        for table in tables_for(&row.grant) {
-            self.write(&format!("REPLACE {}", into_clause(table, &columns)))?;
-        }
-        Ok(())
+        self.write(&format!("REPLACE {}", into_clause("dblock_lock", &columns)))
+            .map(drop)
     }
 
     fn remove(&self, grant: &Grant) -> Result<()> {
         let which = SQL.matches_slot_sql(&grant.key, grant.slot);
-        for table in tables_for(grant) {
-            self.write(&format!("DELETE FROM {table} WHERE {which}"))?;
+        if grant.slot == SCHEDULE_SLOT {
+            // A copy that an earlier version has made would bring the schedule back.
+            self.write(&format!("DELETE FROM dblock_schedule WHERE {which}"))?;
         }
-        Ok(())
+        self.write(&format!("DELETE FROM dblock_lock WHERE {which}"))
+            .map(drop)
     }
 
     /// Reads the rows of all keys, or of one, by key and slot.
@@ -113,7 +105,7 @@ impl Transaction<'_> {
             None => ("", ""),
         };
 
-        // Probe first: most keys have no schedule, and `SELECT 1` compiles faster than `SELECT *`.
+        // Probe first: most keys have no copy, and `SELECT 1` compiles faster than `SELECT *`.
         let probe = format!("SELECT 1 FROM dblock_schedule {which}");
         let has_copy =
             self.file.trusts_copies && !self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty();

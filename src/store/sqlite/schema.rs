@@ -38,7 +38,7 @@ impl Definition {
 
 const TABLES: [Definition; 7] = [LOCK, SCHEDULE_COPY, WAITER, HISTORY, SKIP, COUNTER, BOOT];
 
-/// Earlier versions rely on this order, so new columns come last.
+/// New columns come last, where an existing file gets them too.
 const LOCK: Definition = Definition {
     name: "dblock_lock",
     columns: &[
@@ -71,8 +71,8 @@ const LOCK: Definition = Definition {
     rest: ", PRIMARY KEY (lock_key, slot)) WITHOUT ROWID",
 };
 
-/// A copy of the schedules in [`LOCK`]. The `gc` of the first release knows no schedules,
-/// and deletes them there.
+/// A copy of the schedules in [`LOCK`]. Versions up to 0.5.0 write it, because the `gc` of the first
+/// release deleted the schedules there. So a schedule may be only here.
 const SCHEDULE_COPY: Definition = Definition {
     name: "dblock_schedule",
     ..LOCK
@@ -174,8 +174,8 @@ const BOOT: Definition = Definition {
 };
 
 /// The last granted token. Tokens start at the current time in microseconds, so that they
-/// stay above all earlier ones if the file is removed and created again. The `init` of the
-/// first release fails if this table has a second column.
+/// stay above all earlier ones if the file is removed and created again. A second column has a
+/// meaning: see [`trusts_schedule_copies`].
 const COUNTER: Definition = Definition {
     name: "dblock_counter",
     columns: &[("token", "INTEGER NOT NULL")],

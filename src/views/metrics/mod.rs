@@ -105,8 +105,7 @@ fn limit_key_cardinality<'a, T>(
 }
 
 /// Returns the severities of the named keys and of all keys in `dblock_key_trouble`, even a
-/// severity of 0: the shipped rules assume that a diagnosis without a severity comes from an
-/// earlier version.
+/// severity of 0.
 fn severity_metric(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
     let troubles = limit_key_cardinality(overview.troubles(), named);
     let mut keys: BTreeSet<_> = troubles.into_iter().map(|(key, _)| key).collect();

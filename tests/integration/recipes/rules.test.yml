@@ -44,6 +44,9 @@ tests:
       - { series: 'dblock_key_trouble{instance="web-1",key="report",diagnosis="FAILING"}', values: 1x10 }
       - { series: 'dblock_key_trouble{instance="web-2",key="report",diagnosis="FAILING"}', values: 1x10 }
       - { series: 'dblock_key_trouble{instance="web-1",key="sync",diagnosis="MISMATCH"}', values: 1x10 }
+      - { series: 'dblock_key_severity{instance="web-1",key="report"}', values: 3x10 }
+      - { series: 'dblock_key_severity{instance="web-2",key="report"}', values: 3x10 }
+      - { series: 'dblock_key_severity{instance="web-1",key="sync"}', values: 2x10 }
     alert_rule_test:
       - alertname: DblockJobInTrouble
         eval_time: 5m
@@ -56,33 +59,30 @@ tests:
           - exp_labels: { key: sync, severity: warning }
             exp_annotations: { summary: The start times of sync do not match its schedule; see dblock status }
 
-  - name: an older host counts only for the keys that no newer one reports
+  - name: the severity of a key decides on its alert, whatever the diagnosis
     interval: 1m
     input_series:
-      - { series: 'dblock_key_trouble{instance="old",key="report",diagnosis="FAILING"}', values: 1x10 }
-      - { series: 'dblock_key_severity{instance="new",key="report"}', values: 3x10 }
-      - { series: 'dblock_key_trouble{instance="old",key="slow",diagnosis="STUCK"}', values: 1x10 }
-      - { series: 'dblock_key_severity{instance="new",key="slow"}', values: 2x10 }
-      - { series: 'dblock_key_trouble{instance="old",key="paused",diagnosis="BLOCKED"}', values: 1x10 }
-      - { series: 'dblock_key_severity{instance="new",key="paused"}', values: 1x10 }
-      - { series: 'dblock_key_trouble{instance="old",key="excused",diagnosis="FAILING"}', values: 1x10 }
-      - { series: 'dblock_key_severity{instance="new",key="excused"}', values: 0x10 }
-      - { series: 'dblock_key_trouble{instance="old",key="sync",diagnosis="FAILING"}', values: 1x2 stale _x1 1x2 }
-      - { series: 'dblock_key_trouble{instance="old",key="sync",diagnosis="STUCK"}', values: _x3 1x1 stale }
+      - { series: 'dblock_key_trouble{key="report",diagnosis="FAILING"}', values: 1x10 }
+      - { series: 'dblock_key_severity{key="report"}', values: 3x10 }
+      - { series: 'dblock_key_trouble{key="slow",diagnosis="STUCK"}', values: 1x10 }
+      - { series: 'dblock_key_severity{key="slow"}', values: 2x10 }
+      - { series: 'dblock_key_trouble{key="paused",diagnosis="BLOCKED"}', values: 1x10 }
+      - { series: 'dblock_key_severity{key="paused"}', values: 1x10 }
+      - { series: 'dblock_key_trouble{key="excused",diagnosis="FAILING"}', values: 1x10 }
+      - { series: 'dblock_key_severity{key="excused"}', values: 0x10 }
     promql_expr_test:
       - expr: count by (alertname, key) (ALERTS{alertstate="firing",key!=""})
         eval_time: 7m
         exp_samples:
           - { labels: '{alertname="DblockJobInTrouble",key="report"}', value: 1 }
-          - { labels: '{alertname="DblockJobInTrouble",key="sync"}', value: 1 }
           - { labels: '{alertname="DblockJobWarning",key="slow"}', value: 1 }
 
-  - name: a newer host whose file is stale does not silence an older one
+  - name: a host whose file is stale does not silence another
     interval: 1m
     input_series:
-      - { series: 'dblock_collected_timestamp_seconds{instance="new"}', values: 0x30 }
-      - { series: 'dblock_key_severity{instance="new",key="report"}', values: 0x30 }
-      - { series: 'dblock_key_trouble{instance="old",key="report",diagnosis="FAILING"}', values: 1x30 }
+      - { series: 'dblock_collected_timestamp_seconds{instance="web-1"}', values: 0x30 }
+      - { series: 'dblock_key_severity{instance="web-1",key="report"}', values: 0x30 }
+      - { series: 'dblock_key_severity{instance="web-2",key="report"}', values: 3x30 }
     alert_rule_test:
       - alertname: DblockJobInTrouble
         eval_time: 20m
@@ -132,6 +132,9 @@ tests:
       - { series: 'dblock_key_trouble{instance="web-1",key="report",diagnosis="FAILING"}', values: 1x10 stale }
       - { series: 'dblock_key_trouble{instance="web-2",key="report",diagnosis="FAILING"}', values: 1x240 }
       - { series: 'dblock_key_trouble{instance="web-2",key="sync",diagnosis="MISMATCH"}', values: 1x240 }
+      - { series: 'dblock_key_severity{instance="web-1",key="report"}', values: 3x10 stale }
+      - { series: 'dblock_key_severity{instance="web-2",key="report"}', values: 3x240 }
+      - { series: 'dblock_key_severity{instance="web-2",key="sync"}', values: 2x240 }
       - { series: 'dblock_missed_due_times_total{instance="web-1",key="report"}', values: _x100 1x140 }
       - { series: 'dblock_missed_due_times_total{instance="web-2",key="report"}', values: 9x240 }
     alert_rule_test:

@@ -178,27 +178,3 @@ fn a_dump_does_not_wait_for_a_holder() {
     }
     holder.assert_running();
 }
-
-/// Version 0.1 keeps a row locked in place of the user-level lock.
-#[test]
-fn holder_of_the_earlier_version_is_respected_after_a_clock_jump() {
-    let database = Database::new(Server::alone());
-    database.query(
-        "CREATE TABLE dblock_row_lock (lock_key VARCHAR(255), slot INT, PRIMARY KEY (lock_key, slot))",
-    );
-    let lease = Dblock::unconfigured().env("DBLOCK_URL", database.url());
-    let lease = lease.env(PASSWORD_VARIABLE, PASSWORD);
-    lease.args(["acquire", "--key", "k"]).run().code(0);
-    let mut old_host = database.connect();
-    for sql in ["BEGIN", "INSERT INTO dblock_row_lock VALUES ('k', 0)"] {
-        old_host.query_drop(sql).expect(sql);
-    }
-    pass_an_hour(&database);
-    run(&database, "60s")
-        .job("echo two")
-        .run()
-        .code(75)
-        .stdout("");
-    old_host.query_drop("ROLLBACK").expect("an answer");
-    run(&database, "60s").job("true").run().code(0);
-}

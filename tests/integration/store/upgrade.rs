@@ -221,13 +221,20 @@ fn the_printed_statements_create_all_that_a_job_needs() {
     run().code(0).quiet();
 }
 
+/// The `gc` of version 0.1.0 has left some lock files in this state.
 #[test]
-fn init_leaves_the_table_that_old_hosts_lock_rows_in() {
-    let store = TestStore::on_one_server();
-    store.query("CREATE TABLE dblock_row_lock (slot INT PRIMARY KEY)");
-    store.query("DROP TABLE dblock_skip");
-    store.database().init();
-    assert_eq!(store.query("SHOW TABLES LIKE 'dblock_row_lock'").len(), 1);
+fn a_schedule_of_which_only_the_copy_is_left_counts_until_it_is_retired() {
+    let store = TestStore::embedded();
+    let run = || store.run("k").args(["--every", "1h"]).job("echo ran").run();
+    run().code(0).stdout("ran\n");
+    store.query("INSERT INTO dblock_schedule SELECT * FROM dblock_lock WHERE slot = 65534");
+    store.query("DELETE FROM dblock_lock");
+    run().code(0).stdout("");
+
+    store.dblock().args(["retire", "k"]).run().code(0);
+    let listed = store.dblock().args(["status", "--keys"]).run();
+    listed.code(0).stdout("");
+    assert!(store.query("SELECT 1 FROM dblock_schedule").is_empty());
 }
 
 #[test]

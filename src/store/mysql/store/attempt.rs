@@ -201,29 +201,6 @@ impl MysqlStore {
         Ok(answer)
     }
 
-    /// Acquires the lease, unless the slot's lease only seems expired. A holder running version 0.1
-    /// locks a row, so the user-level lock just taken does not exclude it.
-    pub(super) fn acquire_unless_legacy_holder(&mut self, request: &Request) -> Result<Acquired> {
-        let key = &request.key;
-        let slot = request.slot;
-        let expired = self.client.ask(ReconnectingClient::select_locks_sql(
-            &SQL.is_expired_sql(key, slot),
-        ))?;
-        if !expired.rows.is_empty()
-            && let Some(row_lock) = &mut self.row_lock
-            && row_lock.is_held_by_legacy_version(key, slot)
-        {
-            let rows = self.holders(Some(key))?;
-            return Ok(Acquired::Busy(sql::show_as_held(rows, slot)));
-        }
-
-        let answer = self.acquire_lease(request)?;
-        let Some(row_lock) = &mut self.row_lock else {
-            return Ok(answer);
-        };
-        sql::contest_if_rival_locked(answer, request, |slots| row_lock.is_any_locked(key, slots))
-    }
-
     /// Finds out from the rows whether a committed attempt got the slot.
     fn read_grant(
         &mut self,

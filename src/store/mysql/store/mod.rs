@@ -18,8 +18,8 @@ use crate::lock::{
     Revocation, SCHEDULE_SLOT, Ttl, Waiter,
 };
 use crate::problem::{Advice, Problem};
-use crate::store::contract::{Admin, Link, Locks, Waiters};
-use crate::store::queue::{self, LookPlan, Queue, QueueStep, QueueStore, QueueView};
+use crate::store::contract::{Admin, Link, Locks};
+use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView};
 use crate::store::sql::{
     self, KEYS_PER_CALL, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
     StatementResult, Tables, read_holders, read_row,
@@ -142,10 +142,14 @@ impl Locks for MysqlStore {
             return Ok(Acquired::Busy(sql::show_as_held(rows, request.slot)));
         }
 
-        let answer = self.acquire_unless_legacy_holder(request);
-        let has_lease = matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)));
-        if !has_lease && let Some(row_lock) = &mut self.row_lock {
-            row_lock.release();
+        let mut answer = self.acquire_lease(request);
+        if let Some(row_lock) = &mut self.row_lock {
+            let is_locked = |slots| row_lock.is_any_locked(&request.key, slots);
+            answer =
+                answer.and_then(|answer| sql::contest_if_rival_locked(answer, request, is_locked));
+            if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..))) {
+                row_lock.release();
+            }
         }
         answer
     }
@@ -234,16 +238,6 @@ impl Locks for MysqlStore {
             .filter(|(_, count)| *count > 0)
             .map(|(key, _)| key.clone());
         Ok(unblocked.collect())
-    }
-}
-
-impl Waiters for MysqlStore {
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<QueueStep> {
-        queue::step(self, waiter, limit)
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.client.waiters(key)
     }
 }
 
@@ -367,10 +361,6 @@ impl Link for MysqlStore {
         self.client.dialer.take_connection_report()
     }
 
-    fn needs_disconnect(&self) -> bool {
-        true
-    }
-
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
         Some(Box::new(self.client.canceller()))
     }
@@ -410,21 +400,15 @@ impl SqlStore for MysqlStore {
         history::insert_entry_sql(entry, None, &self.missing)
     }
 
-    fn select_keys_sql(after: Option<&Key>, limit: u32) -> String {
-        history::select_keys_sql(after, limit)
-    }
+    const SELECT_KEYS_SQL: fn(Option<&Key>, u32) -> String = history::select_keys_sql;
 
-    fn enable_trimming_sql() -> String {
-        schema::ENABLE_TRIMMING.to_owned()
-    }
+    const ENABLE_TRIMMING_SQL: fn() -> String = || schema::ENABLE_TRIMMING.to_owned();
 
     const LOGS_ERRORS: bool = false;
 
     const CONTEXT_PROBE: &str = "SHOW CREATE TABLE dblock_history";
 
-    fn has_column(probed: &StatementResult, name: &str) -> bool {
-        schema::has_column(probed, name)
-    }
+    const HAS_COLUMN: fn(&StatementResult, &str) -> bool = schema::has_column;
 
     fn release_with_last_records(
         &mut self,
@@ -448,13 +432,5 @@ impl SqlStore for MysqlStore {
             return Err(StoreError::Schema(why));
         }
         exchange.answer(update).map(drop)
-    }
-
-    fn count_skip(&mut self, upsert: String) -> Result<()> {
-        self.client.ask(upsert).map(drop)
-    }
-
-    fn trim_skips(&mut self, deletion: String) {
-        self.client.ask(deletion).ok();
     }
 }
