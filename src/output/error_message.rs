@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::screen::width;
+use super::screen::{fill_lines, width};
 use super::text::sanitize;
 use crate::problem::Problem;
 
@@ -122,16 +122,14 @@ fn split_off_command(advice: &str) -> (&str, &str) {
 }
 
 fn wrap_paragraph(label: &str, text: &str, columns: usize) -> String {
-    let mut lines = String::new();
-    let mut line = label.to_owned();
-    for (_, word) in unbreakable_words(text) {
-        if line != label && width(&line) + 1 + width(word) > columns {
-            lines += &std::mem::replace(&mut line, " ".to_owned());
-            lines.push('\n');
-        }
-        line = format!("{line} {word}");
+    let mut pieces: Vec<_> = unbreakable_words(text)
+        .iter()
+        .map(|(_, word)| format!(" {word}"))
+        .collect();
+    if let Some(first) = pieces.first_mut() {
+        first.insert_str(0, label);
     }
-    lines + &line + "\n"
+    fill_lines(pieces.iter().map(String::as_str), columns, " ", width).join("\n") + "\n"
 }
 
 /// Returns the words with their offsets. What a person would copy counts as one word: a text in quotes,

@@ -121,20 +121,35 @@ pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
     }
 
     let margin = " ".repeat(indent.min(columns / 2));
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    for word in bare.split_inclusive(' ') {
+    let pieces = bare.split_inclusive(' ').flat_map(|word| {
         let is_long = margin.len() + width(word.trim_end()) > columns;
         // A word that fits on no line may break after any letter.
-        for piece in word.split_inclusive(|_| is_long) {
-            if piece != " " && width(&line) + width(piece.trim_end()) > columns {
-                lines.push(line.trim_end().to_owned());
-                line.clone_from(&margin);
-            }
-            line += piece;
+        word.split_inclusive(move |_| is_long)
+    });
+    fill_lines(pieces, columns, &margin, |piece| width(piece.trim_end()))
+        .iter()
+        .map(|line| line.trim_end().to_owned())
+        .collect()
+}
+
+/// Puts as many pieces on each line as fit, and at least one. Each line after the first begins with
+/// `margin`. `room_for` returns how many columns a piece needs at the end of a line.
+pub(crate) fn fill_lines<'a>(
+    pieces: impl IntoIterator<Item = &'a str>,
+    columns: usize,
+    margin: &str,
+    room_for: fn(&str) -> usize,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    for piece in pieces {
+        let room = room_for(piece);
+        if room > 0 && !line.is_empty() && width(&line) + room > columns {
+            lines.push(std::mem::replace(&mut line, margin.to_owned()));
         }
+        line += piece;
     }
-    lines.push(line.trim_end().to_owned());
+    lines.push(line);
     lines
 }
 

@@ -6,7 +6,7 @@ use anstyle::Style;
 
 use super::status::{INDENT, KeyedLine};
 use crate::lock::Key;
-use crate::output::screen::{Screen, Tone, shortened, width, without_colors, wrapped};
+use crate::output::screen::{Screen, Tone, fill_lines, shortened, width, without_colors, wrapped};
 use crate::output::text::{format_duration, sanitize};
 use crate::system::clock::Tick;
 use crate::system::keyboard::Press;
@@ -232,18 +232,10 @@ fn wrap_card_line(line: &str, columns: usize) -> Vec<String> {
         return wrapped(line, columns, INDENT);
     }
 
-    let mut lines = Vec::new();
-    let mut last = String::new();
-    let mut used = 0;
-    for c in line.split_inclusive(|_| true) {
-        if used + width(c) > columns {
-            lines.push(std::mem::replace(&mut last, CONTINUATION_MARK.to_owned()));
-            used = 0;
-        }
-        last += c;
-        used += width(c);
+    let mut lines = fill_lines(line.split_inclusive(|_| true), columns, "", width);
+    for continuation in &mut lines[1..] {
+        continuation.insert_str(0, CONTINUATION_MARK);
     }
-    lines.push(last);
     lines
 }
 
