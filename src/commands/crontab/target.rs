@@ -2,10 +2,9 @@
 //!
 //! Cron must see either the old crontab or the new one, even if dblock is interrupted.
 
-use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Seek as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -21,6 +20,7 @@ use crate::job::child;
 use crate::problem::problem;
 use crate::system::attributes::copy_attributes;
 use crate::system::clock;
+use crate::system::replacement::{PRIVATE, write_and_rename, write_new};
 
 #[derive(Clone, Copy)]
 pub(super) enum Target<'a> {
@@ -142,20 +142,13 @@ fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
     let path = fs::canonicalize(given)?;
     let old = fs::metadata(&path)?;
 
-    // Cron ignores names of this form, in case the temporary file is left behind.
-    let mut name = OsString::from(".");
-    name.push(path.file_name().unwrap_or_default());
-    name.push(format!(".dblock-{}~", uuid::Uuid::new_v4().simple()));
-    let temporary = path.with_file_name(name);
-
-    let file = write_private(&temporary, text)?;
-    fchown(&file, Some(old.uid()), Some(old.gid()))
-        .and_then(|()| copy_attributes(&File::open(&path)?, &file))
+    write_and_rename(&path, text, PRIVATE, |new| {
+        fchown(new, Some(old.uid()), Some(old.gid()))?;
+        copy_attributes(&File::open(&path)?, new)?;
         // Set the mode last, because extended attributes cannot be set on a read-only file.
-        .and_then(|()| file.set_permissions(old.permissions()))
-        .and_then(|()| file.sync_all())
-        .and_then(|()| fs::rename(&temporary, &path))
-        .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
+        new.set_permissions(old.permissions())?;
+        new.sync_all()
+    })?;
 
     if given.is_symlink() {
         // Cron watches the link's directory, which the rename did not change. So touch both.
@@ -238,26 +231,13 @@ fn save_under_unused_name(directory: &Path, name: &str, text: &[u8]) -> io::Resu
     let mut path = directory.join(name);
     let mut number = 1;
     loop {
-        match write_private(&path, text) {
-            Ok(_) => return Ok(path),
+        // A crontab may have passwords in it.
+        match write_new(&path, text, PRIVATE, File::sync_all) {
+            Ok(()) => return Ok(path),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
         number += 1;
         path = directory.join(format!("{name}-{number}"));
     }
-}
-
-/// Creates a file that only its owner can read, since a crontab may have passwords in it.
-fn write_private(path: &Path, text: &[u8]) -> io::Result<File> {
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(path)?;
-
-    file.write_all(text)
-        .and_then(|()| file.sync_all())
-        .inspect_err(|_| drop(fs::remove_file(path)))?;
-    Ok(file)
 }

@@ -1,8 +1,8 @@
 //! The destination of a command's output: a terminal or a file.
 
 use std::fs::{self, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
 use crate::config::{self, ConfigError};
@@ -10,6 +10,7 @@ use crate::output::Screen;
 use crate::problem::problem;
 use crate::system::attributes::copy_attributes;
 use crate::system::files::expand_home;
+use crate::system::replacement::{PRIVATE, PUBLIC, write_and_rename};
 
 /// Returns the terminal on standard output, if it is one.
 pub(in crate::commands) fn stdout_screen() -> Option<Screen> {
@@ -30,59 +31,16 @@ pub(in crate::commands) fn replace_atomically(path: &Path, text: &str) -> Result
     let path = &expand_home(path);
     let written = match fs::metadata(path) {
         Ok(metadata) if !metadata.is_file() => fs::write(path, text),
-        Ok(_) => {
-            fs::canonicalize(path).and_then(|path| write_and_rename(&path, text, Access::AsBefore))
-        }
-        Err(_) => write_and_rename(path, text, Access::ByUmask),
+        // Whoever opens the file before it has its final mode could read it later.
+        Ok(_) => fs::canonicalize(path).and_then(|path| {
+            write_and_rename(&path, text.as_bytes(), PRIVATE, |new| {
+                copy_access(&path, new)
+            })
+        }),
+        Err(_) => write_and_rename(path, text.as_bytes(), PUBLIC, |_| Ok(())),
     };
     written
         .map_err(|error| ConfigError::Config(problem!("cannot write {}: {error}", path.display())))
-}
-
-/// Who may use a file that has been written.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::commands) enum Access {
-    ByUmask,
-    /// The same users as for the file that it replaces.
-    AsBefore,
-}
-
-/// Writes a temporary file and renames it over `path`.
-pub(in crate::commands) fn write_and_rename(
-    path: &Path,
-    text: &str,
-    access: Access,
-) -> io::Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(format!(".{}.tmp", std::process::id()));
-
-    // Never open an existing file: in a shared directory it may be another user's link.
-    // It may also be left over from an earlier process with this pid.
-    let mut options = File::options();
-    options.write(true).create_new(true);
-    if access == Access::AsBefore {
-        // Whoever opens the file before it has its final mode could read it later.
-        options.mode(0o600);
-    }
-    let mut file = match options.open(&temporary) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            fs::remove_file(&temporary)?;
-            options.open(&temporary)?
-        }
-        created => created?,
-    };
-
-    let result = file
-        .write_all(text.as_bytes())
-        .and_then(|()| match access {
-            Access::AsBefore => copy_access(path, &file),
-            Access::ByUmask => Ok(()),
-        })
-        .and_then(|()| fs::rename(&temporary, path));
-    if result.is_err() {
-        fs::remove_file(&temporary).ok();
-    }
-    result
 }
 
 /// Copies a file's mode. A mode such as 640 means little without the group, the owner and the access

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
 
-use super::destination::{Access, write_and_rename};
 use crate::config;
+use crate::system::replacement::{PUBLIC, write_and_rename};
 
 pub(in crate::commands) struct StateFile {
     /// The file's possible paths, in order of preference.
@@ -101,7 +101,7 @@ fn write_line(path: &Path, line: &str) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
-    write_and_rename(path, &format!("{line}\n"), Access::ByUmask)
+    write_and_rename(path, format!("{line}\n").as_bytes(), PUBLIC, |_| Ok(()))
 }
 
 /// Reads a file only if this user owns it. In a shared directory, another user's file must not

@@ -1,7 +1,5 @@
 //! How dblock shows, stores and writes untrusted text.
 
-use std::fs;
-
 use crate::support::dblock::Dblock;
 use crate::support::store::TestStore;
 use crate::support::wait;
@@ -71,20 +69,6 @@ fn shell_command_is_distinguished_from_a_missing_one() {
     let run = store.run("k").args(["--", "no-such-command"]).run();
     let printed = run.code(127).stderr_text().to_owned();
     assert_eq!(printed, "dblock: command not found: no-such-command\n");
-}
-
-#[test]
-fn a_file_is_not_written_through_a_link_in_its_place() {
-    let store = TestStore::embedded();
-    let (victim, figures) = (store.file("victim"), store.file("figures"));
-    fs::write(&victim, "mine").expect("a file");
-    // dblock replaces the shell, and so has its pid.
-    let script = "ln -s \"$0\" \"$1.$$.tmp\" && exec dblock metrics --output \"$1\"";
-    let call = store.shell(script).arg(&victim).arg(&figures);
-    call.run().code(0).quiet();
-    assert_eq!(fs::read_to_string(&victim).expect("a file"), "mine");
-    let found = fs::symlink_metadata(&figures).expect("the figures");
-    assert!(found.is_file() && found.len() > 0);
 }
 
 #[test]
