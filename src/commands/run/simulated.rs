@@ -18,7 +18,7 @@ use crate::lock::{Claimant, End, Entry, Grant};
 use crate::output::Console;
 use crate::schedule::ScheduledStart;
 use crate::store::RunContext;
-use crate::system::clock;
+use crate::system::clock::{self, Tick};
 
 pub(crate) struct SimulatedRun {
     spec: RunSpec,
@@ -101,20 +101,27 @@ impl SimulatedRun {
         Call::Renew(grant.clone(), self.spec.claim.ttl)
     }
 
-    /// As in `Runner::history_entry`.
+    /// As in `Runner::history_entry`. An outage may keep the entry back for long after `ended_at`.
     pub(crate) fn history_entry(
         &mut self,
         grant: &Grant,
         outcome: &Outcome,
         machine: &Supervisor,
-        held: Duration,
+        granted_at: Tick,
+        ended_at: Tick,
     ) -> Box<Entry> {
         let result = RunResult::new(&self.spec, outcome, machine);
         result.record_end_in(&mut self.context, self.scheduled_start.as_mut());
+        let age = if result.succeeded {
+            clock::now() - ended_at
+        } else {
+            Duration::ZERO
+        };
         let entry = result.history_entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
         Box::new(Entry {
             waited: self.waited,
-            held,
+            held: ended_at - granted_at,
+            age,
             ..entry
         })
     }

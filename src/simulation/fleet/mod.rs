@@ -36,8 +36,10 @@ mod together;
 
 use self::crontabs::mistake::MISTAKES;
 use self::crontabs::story::Story;
-use self::oracle::{Kind, Violation};
+use self::log::Log;
+use self::oracle::{AWAITS_SUMMARY, Kind, Violation};
 use self::scenario::Scenario;
+use self::scheduler::{DAY, HOUR};
 use self::tally::Tally;
 use super::setting;
 
@@ -63,9 +65,8 @@ fn check_fleets(draw: fn(u64) -> Scenario, count: u64) {
     let first = setting("SEED", 0);
     let mut tally = Tally::default();
     for seed in first..first + count {
-        let scenario = draw(seed);
-        let log = player::play(&scenario);
-        for violation in oracle::judge(&scenario, &log) {
+        let (_, violations) = play_and_judge(&draw(seed));
+        for violation in violations {
             let seeds = tally.failures.entry(violation.kind).or_default();
             seeds.push(seed);
             seeds.dedup();
@@ -81,7 +82,7 @@ fn check_fleets(draw: fn(u64) -> Scenario, count: u64) {
 #[test]
 #[ignore = "not quick: see tests/levels"]
 fn fleets_that_have_shown_a_fault_keep_the_rules() {
-    for seed in [
+    let seeds = [
         459,
         1239,
         4794,
@@ -121,10 +122,51 @@ fn fleets_that_have_shown_a_fault_keep_the_rules() {
         240_000_066,
         265_002_490,
         265_003_015,
-    ] {
-        let scenario = swarm::draw_at_large(seed);
-        if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {
-            panic!("seed {seed}:\n{}", explain(scenario, violation.kind));
+    ];
+    check_seeds(swarm::draw_at_large, &seeds);
+}
+
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn another_command_under_the_key_is_not_taken_for_the_job() {
+    // Its length hides no later hang.
+    check_seeds(swarm::draw, &[5_000_380]);
+    // Its death brings no advice to rerun the finished job.
+    check_seeds(swarm::draw, &[5_025_732, 5_025_970]);
+}
+
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn a_long_grace_hides_no_stale_host() {
+    check_seeds(swarm::draw_with_odd_host, &[5_001_014, 5_001_396]);
+}
+
+/// In each of these, dblock follows the manual, but the oracle or the player once did not.
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn fleets_that_were_once_misjudged_keep_the_rules() {
+    let seeds = [
+        5_013_025, // a success that is recorded late
+        5_055_265, // the same, after another host has failed
+        5_004_235, // another command
+        5_009_993, // a failure in a terminal
+        5_011_122, // another command's success under a retired key
+        5_035_654, // a run that fails after its job was retired
+        5_015_787, // a long run that fails
+        5_018_035, // a daily mail after hours of trying
+        5_027_228, // a missing command after a restore
+        5_017_534, // a line that is removed before its late start
+    ];
+    check_seeds(swarm::draw, &seeds);
+    // A MISMATCH in place of the notice.
+    check_seeds(swarm::draw_with_odd_host, &[5_000_004]);
+}
+
+fn check_seeds(draw: fn(u64) -> Scenario, seeds: &[u64]) {
+    for &seed in seeds {
+        let (_, violations) = play_and_judge(&draw(seed));
+        if let Some(violation) = violations.first() {
+            panic!("seed {seed}:\n{}", explain(draw(seed), violation.kind));
         }
     }
 }
@@ -181,12 +223,28 @@ fn draw_story(seed: u64) -> Story {
     Story::new(mistake, hosts, fastrand::Rng::with_seed(seed))
 }
 
+/// A day of a frequent job takes long to play, so only a fleet that waits for a daily summary gets one.
+fn play_and_judge(scenario: &Scenario) -> (Log, Vec<Violation>) {
+    let log = player::play(scenario);
+    let violations = oracle::judge(scenario, &log);
+    if violations.iter().all(|it| it.kind != AWAITS_SUMMARY) {
+        return (log, violations);
+    }
+
+    let longer = Scenario {
+        end: scenario.end + DAY + HOUR,
+        ..scenario.clone()
+    };
+    let log = player::play(&longer);
+    let violations = oracle::judge(&longer, &log);
+    (log, violations)
+}
+
 /// Returns the timeline of a scenario, once it is shrunk.
 fn explain(scenario: Scenario, kind: Kind) -> String {
     let find = |scenario: &Scenario| {
-        let log = player::play(scenario);
-        let is_wanted = |it: &Violation| it.kind == kind;
-        let violation = oracle::judge(scenario, &log).into_iter().find(is_wanted)?;
+        let (log, violations) = play_and_judge(scenario);
+        let violation = violations.into_iter().find(|it| it.kind == kind)?;
         Some((log, violation))
     };
     let scenario = shrink::shrink(scenario, |it| find(it).is_some());

@@ -229,6 +229,19 @@ impl Scenario {
         events.filter_map(move |(at, event)| is_edit(event).then_some(*at))
     }
 
+    /// Returns the zone that the hosts have at a moment.
+    pub(super) fn zone_at(&self, now: i64) -> TimeZone {
+        let changed = self
+            .events
+            .iter()
+            .rev()
+            .find_map(|(at, event)| match event {
+                Event::NewZone { zone } if *at <= now => Some(zone),
+                _ => None,
+            });
+        zone(changed.unwrap_or(&self.zone))
+    }
+
     /// Returns whether a restore gives the store another URL within a span.
     pub(super) fn gets_new_url_in(&self, span: Range<i64>) -> bool {
         self.events.iter().any(|(at, event)| {

@@ -4,9 +4,6 @@ use std::collections::BTreeMap;
 
 use super::oracle::Kind;
 
-/// How many seeds are named for each kind.
-const NAMED: usize = 5;
-
 #[derive(Default)]
 pub(super) struct Tally {
     pub failures: BTreeMap<Kind, Vec<u64>>,
@@ -17,8 +14,7 @@ impl Tally {
     pub(super) fn conclude(&self, title: &str) {
         println!("{title}");
         for ((rule, kind), seeds) in &self.failures {
-            let named = &seeds[..seeds.len().min(NAMED)];
-            println!("{:6}  rule {rule}: {kind}; seeds {named:?}", seeds.len());
+            println!("{:6}  rule {rule}: {kind}; seeds {seeds:?}", seeds.len());
         }
         assert!(self.failures.is_empty(), "a fleet has broken a rule");
     }

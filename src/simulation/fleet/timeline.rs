@@ -36,11 +36,13 @@ pub(super) fn timeline(scenario: &Scenario, log: &Log, violation: &Violation) ->
             SimulatedRunState::Running => "it never ends".to_owned(),
             end => format!("{end:?} after {}", length(run.life.end - run.life.start)),
         };
-        let record = if run.is_recorded || run.life.end == NEVER {
-            ""
-        } else {
-            ", unrecorded"
-        };
+        let mut record = String::new();
+        if !run.is_recorded && run.life.end < NEVER {
+            record += ", unrecorded";
+        }
+        if (run.life.end + 1..NEVER).contains(&run.reported_at) {
+            record += &format!(", reported at {}", time(run.reported_at));
+        }
         lines.push((
             run.life.start,
             format!("{host} runs {key}{by} for {}: {end}{record}", time(run.due)),

@@ -32,6 +32,7 @@ mod truth;
 mod violations;
 
 pub(super) use self::crontabs::judge_story;
+pub(super) use self::reported::AWAITS_SUMMARY;
 use self::truth::Truth;
 use self::violations::Violations;
 pub(super) use self::violations::{Kind, Violation};
@@ -41,10 +42,8 @@ use super::scenario::Scenario;
 pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
     let mut violations = Violations::default();
     hosts::check(scenario, log, &mut violations);
-    // The other rules know only one crontab.
     if scenario.stale_span().is_some() && scenario.hosts > 1 {
         hosts::check_silence_beside_notices(log, &mut violations);
-        return violations.0;
     }
 
     for job in 0..scenario.jobs.len() {

@@ -7,9 +7,8 @@ use crate::simulation::fleet::scheduler::SECOND;
 
 pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for (place, run) in truth.runs.iter().enumerate() {
-        // docs/schedules.md#run-a-job-by-hand: `--trigger manual` overrides the limits. Rule 5 judges the
-        // advice that has it.
-        if matches!(run.by, Starter::Cron | Starter::Terminal)
+        // Rule 5 judges the advice.
+        if run.by.obeys_limits()
             && let Some(kind) = fault(truth, run, &truth.runs[..place])
         {
             violations.add((2, kind), run.life.start, &truth.job.key);
@@ -49,6 +48,20 @@ fn has_at_most_once(truth: &Truth<'_>, run: &Run) -> bool {
     is_declared || is_started
 }
 
+/// docs/reference/run.md#jobs-that-must-not-start-twice: once new times are declared, they share a run with
+/// those of a stale host, if the two are within half a period.
+fn should_be_shared(truth: &Truth<'_>, first: &Run, second: &Run) -> bool {
+    let Some(stale) = truth.scenario.stale_span() else {
+        return false;
+    };
+    let is_stale = |run: &Run| truth.scenario.is_stale(run.host, run.due);
+    has_at_most_once(truth, second)
+        && is_stale(first) != is_stale(second)
+        && first.host != second.host
+        && stale.contains(&first.due)
+        && (second.due - first.due).abs() < truth.job.period / 2
+}
+
 fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> {
     let (job, now) = (truth.job, run.life.start);
     // docs/operating.md#after-a-restore: a run that the store has forgotten may be repeated, even under
@@ -65,6 +78,9 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     // docs/at-most-once.md#the-entry: once a job has the option, no entry and no pasted line starts it again.
     if !earlier.is_empty() && has_at_most_once(truth, run) {
         return Some("a second start under --at-most-once");
+    }
+    if before.iter().any(|it| should_be_shared(truth, it, run)) {
+        return Some("a start at both the old and the new time under --at-most-once");
     }
     // docs/troubleshooting.md#the-clock-on-host-is-ahead-of-the-stores-clock-or-behind-it: a wrong clock may
     // cost one extra run.
@@ -105,12 +121,11 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     {
         return Some("a run after its due time was resolved");
     }
-    // docs/schedules.md#run-a-job-by-hand: a run in a terminal ignores --tries.
-    let tries = usize::from(job.effective_tries().filter(|_| run.by == Starter::Cron)?);
-    let by_cron = || earlier.iter().filter(|it| it.by == Starter::Cron);
-    let failures = by_cron()
+    let tries = usize::from(job.effective_tries()?);
+    let limited = || earlier.iter().filter(|it| it.by.obeys_limits());
+    let failures = limited()
         .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)
         .count();
     // docs/reference/run.md#interrupted-runs: only the first interruption of a due time costs no try.
-    (failures >= tries || by_cron().count() > tries).then_some("more runs than --tries allows")
+    (failures >= tries || limited().count() > tries).then_some("more runs than --tries allows")
 }

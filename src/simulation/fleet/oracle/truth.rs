@@ -72,7 +72,7 @@ impl<'a> Truth<'a> {
 
     /// docs/reference/run.md#running-a-job-by-hand: another command's success does not count, once the store
     /// knows the job's own command.
-    fn is_success_of_job(&self, run: &Run) -> bool {
+    pub(super) fn is_success_of_job(&self, run: &Run) -> bool {
         let now = run.life.end;
         let shows_command = |it: &&Run| {
             it.by != Starter::OtherCommand
@@ -81,6 +81,14 @@ impl<'a> Truth<'a> {
         };
         let is_other = run.by == Starter::OtherCommand && self.runs.iter().any(shows_command);
         run.end == SimulatedRunState::Succeeded && !is_other
+    }
+
+    /// Returns the successes that an outage has held up, and that have reached the store within a span.
+    /// docs/reference/run.md#interrupted-runs: dblock keeps trying, even after the lease has expired.
+    pub(super) fn late_successes_in(&self, span: Range<i64>) -> impl Iterator<Item = &'a Run> {
+        self.successes().filter(move |run| {
+            run.life.end < run.reported_at && (span.start..=span.end).contains(&run.reported_at)
+        })
     }
 
     pub(super) fn last_run_ended_by(&self, at: i64) -> Option<&'a Run> {
@@ -116,9 +124,12 @@ impl<'a> Truth<'a> {
     /// Returns whether the store still expects a job whose line is gone.
     pub(super) fn is_removed_but_expected(&self, now: i64) -> bool {
         // docs/jobs.md#remove-a-job: a job that is removed and not retired becomes NOT TRIED.
+        self.removed_at() < now && !self.is_retired(now)
+    }
+
+    pub(super) fn is_retired(&self, now: i64) -> bool {
         let mut retirements = self.commands("retire");
-        let is_retired = retirements.any(|it| it.at < now && !self.is_forgotten(it.at, now));
-        self.removed_at() < now && !is_retired
+        retirements.any(|it| it.at < now && !self.is_forgotten(it.at, now))
     }
 
     /// Returns whether a run has done the work of a due time.
@@ -133,9 +144,9 @@ impl<'a> Truth<'a> {
         // docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are
         // close, as an edited entry and its former self do.
         let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
-        let is_of_other_line = || self.dues.iter().all(|it| it.at != run.due);
-        let may_be_shared =
-            || self.job.is_interval || is_of_other_line() || self.dues.iter().any(is_edited);
+        let may_be_shared = || {
+            self.job.is_interval || self.is_of_other_line(run) || self.dues.iter().any(is_edited)
+        };
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
         // docs/reference/run.md#overdue-jobs-and-missed-runs: after a success, even without
         // --every, a job is no longer overdue. An interval then counts from the end of that run.
@@ -146,6 +157,11 @@ impl<'a> Truth<'a> {
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
         (run.due == due.at || has_ended_in_period || (is_close && may_be_shared()))
             && self.is_success_of_job(run)
+    }
+
+    /// Returns whether a run is for a due time that the job's current line does not have.
+    pub(super) fn is_of_other_line(&self, run: &Run) -> bool {
+        self.dues.iter().all(|due| due.at != run.due)
     }
 
     /// Returns whether a fast clock has run the job so early that its due time still needs a run.
@@ -334,7 +350,14 @@ impl<'a> Truth<'a> {
         self.scenario.clock_lead(now).abs()
     }
 
-    /// Returns whether a correct crontab looks like a mistake.
+    /// Returns whether the store may still see two crontabs.
+    /// docs/troubleshooting.md#mismatches: a MISMATCH clears within three due times once its cause is fixed.
+    pub(super) fn has_stale_host(&self, now: i64) -> bool {
+        let stale = self.scenario.stale_span();
+        stale.is_some_and(|it| (it.start..it.end + 3 * self.job.period).contains(&now))
+    }
+
+    /// Returns whether the crontabs differ, or a correct one looks like a mistake.
     pub(super) fn may_have_mismatch(&self, now: i64) -> bool {
         let is_known = |start: &Start| {
             let began = start.life.start;
@@ -352,6 +375,7 @@ impl<'a> Truth<'a> {
         // docs/reference/status.md#diagnoses: starts that do not fit the job's --every are a MISMATCH.
         let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
         self.clock_error(now) > 0
+            || self.has_stale_host(now)
             || self.has_two_gaps(now, has_start)
             || self.has_two_gaps(now, |due| has_record(0, due))
             || self.has_two_gaps(now, |due| has_record(self.job.period, due))
