@@ -21,11 +21,6 @@ pub(super) fn a_waiter_is_served(pairing: Pairing) {
     });
 }
 
-/// The releases before 0.2.8, whose waiters can overtake others.
-const WITHOUT_ORDER: [&str; 8] = [
-    "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890", "a4cf7975", "f4ce1d65",
-];
-
 /// They also keep their order. Tokens show it, because they rise with each grant.
 pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
     pairing.both_ways(|first, second| {
@@ -43,8 +38,7 @@ pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
             let output = waiter.wait().code(0);
             tokens.push(output.text().trim().parse().expect("a token"));
         }
-        let keeps_order = !WITHOUT_ORDER.contains(&pairing.release);
-        if keeps_order && pairing.store != Store::Sqlite {
+        if pairing.store != Store::Sqlite {
             assert!(tokens.is_sorted(), "{tokens:?}");
         }
     });

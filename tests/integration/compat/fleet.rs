@@ -56,7 +56,6 @@ pub(super) fn one_job_runs_at_a_time(pairing: Pairing) {
 
 pub(super) fn a_scheduled_job_runs_once(pairing: Pairing) {
     pairing.both_ways(|first, second| {
-        // A waiter of 19563c4 that just misses the success sleeps for a whole TTL.
         let start = |host: &Host| host.call("run -k k -t 5s --every 1h echo ran").start();
         let runs: Vec<_> = [first, second]
             .repeat(HOSTS)

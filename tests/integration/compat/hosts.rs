@@ -71,6 +71,11 @@ pub(super) struct Pairing {
 }
 
 impl Pairing {
+    /// Returns whether the release is the latest, which alone has to run beside the new program.
+    pub(super) fn is_latest(self) -> bool {
+        releases().last() == Some(self.release)
+    }
+
     /// Runs a case with an old and a new host, on a store that the old one has set up.
     pub(super) fn old_then_new(self, case: impl Fn(&Host, &Host)) {
         self.on_fresh_store([released(self.release), PROGRAM.into()], case);
@@ -111,11 +116,6 @@ impl Pairing {
                 };
                 let url = |user: &str| format!("mysql://{user}@{host}/{name}{query}");
                 let [first, second] = set_up(&url(database.user()), &url("admin"));
-                // Only this release creates dblock_row_lock. Its `lock=row` needs the
-                // table, and so does its `init` with the jobs' account.
-                if self.release == "19563c4" && second.program == released(self.release) {
-                    second.init();
-                }
                 grant_by_table(&database);
                 case(&first, &second);
             }

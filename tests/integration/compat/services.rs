@@ -10,11 +10,12 @@ use super::stored::hand_over;
 pub(super) fn the_record_of_a_service_stays(pairing: Pairing) {
     let write = |writer: &Host| {
         writer.call("run -k k --service false").run().code(1);
+        writer.row("k")
     };
-    hand_over(pairing, write, |writer, reader, ()| {
+    hand_over(pairing, write, |writer, reader, written| {
         let row = reader.row("k");
         assert_eq!(row["kind"], "service");
-        assert_eq!(row, writer.row("k"));
+        assert_eq!(row, written);
 
         reader.call("run -k k --service false").run().code(1);
         assert_eq!(writer.row("k")["state"], "stopped");

@@ -49,22 +49,25 @@ pub(super) fn two_jobs_under_one_key_are_noticed(pairing: Pairing) {
 
 /// Both versions have to derive the same keys, and the same checksum for the crontab.
 pub(super) fn a_declared_job_is_known_to_be_gone(pairing: Pairing) {
-    pairing.both_ways(|first, second| {
-        let declare = |host: &Host, table: &str| {
-            let call = host.call("crontab --declare --format user");
-            call.stdin(table).run().code(0)
-        };
-        declare(first, &[SYNC, REPORT].concat());
-        let shorter = declare(second, SYNC);
+    let declare = |host: &Host, table: &str| {
+        let call = host.call("crontab --declare --format user");
+        call.stdin(table).run().code(0)
+    };
+    let write = |writer: &Host| {
+        declare(writer, &[SYNC, REPORT].concat());
+    };
+    hand_over(pairing, write, |_, reader, ()| {
+        let shorter = declare(reader, SYNC);
         let printed = shorter.stderr_text();
         assert!(printed.contains("\"report-"), "{shorter:?}");
         assert!(!printed.contains("\"sync-"), "{shorter:?}");
     });
 }
 
-/// The host with the old crontab is the one that has not been upgraded.
-pub(super) fn an_old_host_keeps_the_record_of_a_move(pairing: Pairing) {
-    if !may_name_hosts() {
+/// The reader still has the crontab from before the move.
+pub(super) fn the_record_of_a_move_stays(pairing: Pairing) {
+    // Without a log on disk, Redis refuses the option.
+    if matches!(pairing.store, Store::Redis | Store::RedisQuorum) || !may_name_hosts() {
         return;
     }
 
@@ -74,25 +77,22 @@ pub(super) fn an_old_host_keeps_the_record_of_a_move(pairing: Pairing) {
         let every = every(hours_ago);
         format!("-k k --every 'CRON_TZ=UTC {every}' --at-most-once -- echo ran")
     };
-    pairing.old_then_new(|old, new| {
-        // Without a log on disk, Redis refuses the option.
-        if matches!(new.store, Store::Redis | Store::RedisQuorum) {
-            return;
-        }
+    let write = |writer: &Host| {
         for hours_ago in [5, 3] {
             let entry = format!("{} dblock run {}\n", every(hours_ago), options(hours_ago));
-            let call = new.call("crontab --declare --format user");
+            let call = writer.call("crontab --declare --format user");
             call.env("TZ", "UTC").stdin(&entry).run().code(0);
         }
-
+    };
+    hand_over(pairing, write, |writer, reader, ()| {
         let start = |host: &Host, name, hours_ago| {
             let line = format!("{} \"$0\" run {}", on_host(name), options(hours_ago));
             host.shell(&line).run().code(0)
         };
-        start(old, "web-2", 5).stdout("ran\n");
-        old.ok("gc");
-        start(new, "web-1", 3).stdout("");
-        old.ok("status --check");
+        start(reader, "web-2", 5).stdout("ran\n");
+        reader.ok("gc");
+        start(writer, "web-1", 3).stdout("");
+        reader.ok("status --check");
     });
 }
 
@@ -103,18 +103,20 @@ fn alert_on(host: &Host) -> Output {
 }
 
 pub(super) fn an_alert_is_sent_once(pairing: Pairing) {
-    pairing.both_ways(|first, second| {
-        let assert_notifies = |host: &Host, words: &str| {
-            let message = alert_on(host);
-            assert!(message.text().contains(words), "{message:?}");
-        };
-        first.call("run -k k --every 1h false").run().code(1);
-        assert_notifies(first, "FAILING");
-        alert_on(second).stdout("").quiet();
+    let assert_notifies = |host: &Host, words: &str| {
+        let message = alert_on(host);
+        assert!(message.text().contains(words), "{message:?}");
+    };
+    let write = |writer: &Host| {
+        writer.call("run -k k --every 1h false").run().code(1);
+        assert_notifies(writer, "FAILING");
+    };
+    hand_over(pairing, write, |writer, reader, ()| {
+        alert_on(reader).stdout("").quiet();
 
-        second.assert_runs("-k k --every 1h --tries 2");
-        assert_notifies(second, "RECOVERED from FAILING");
-        alert_on(first).stdout("").quiet();
+        reader.assert_runs("-k k --every 1h --tries 2");
+        assert_notifies(reader, "RECOVERED from FAILING");
+        alert_on(writer).stdout("").quiet();
     });
 }
 
@@ -166,7 +168,6 @@ pub(super) fn an_older_host_takes_over_after_a_shutdown(pairing: Pairing) {
             .run()
             .code(0)
             .stdout("ran\n");
-        // Versions before 0.2.3 do not know this warning, and leave it to the new host.
         let printed = [old, new].map(|host| alert_on(host).text().to_owned());
         assert!(printed.concat().contains("RESTARTED"), "{printed:?}");
         assert!(printed.iter().any(String::is_empty), "{printed:?}");
@@ -176,7 +177,7 @@ pub(super) fn an_older_host_takes_over_after_a_shutdown(pairing: Pairing) {
     });
 }
 
-/// The earlier version calls it critical and this one a warning, but only one of them ends it.
+/// Only one of the two versions reports the trouble, and neither takes it back.
 pub(super) fn cancelled_runs_cause_no_contradictions(pairing: Pairing) {
     if !pairing.store.has_history() {
         return;

@@ -10,41 +10,59 @@ const MOVING: [&str; 2] = ["held_ms", "remaining_ms"];
 
 const SCHEDULED: &str = "run -k hourly --every 1h echo ran";
 
-/// Lets one version write and the other read, both ways: once on the store as the
-/// writer has left it, and once after the reader's `init` and `gc`.
+/// Lets one version write and the other read: once on the store as the writer has left it, and once
+/// after the reader's `init` and `gc`.
+///
+/// With the latest release, this goes both ways. An older one only writes, and is then upgraded: the
+/// writer that `read` gets has the new program.
 pub(super) fn hand_over<T>(
     pairing: Pairing,
     write: impl Fn(&Host) -> T,
     read: impl Fn(&Host, &Host, T),
 ) {
     for with_init in [false, true] {
-        pairing.both_ways(|writer, reader| {
+        let case = |writer: &Host, reader: &Host| {
             let written = write(writer);
             if with_init {
                 reader.init();
                 reader.ok("gc");
             }
+            let writer = if pairing.is_latest() { writer } else { reader };
             read(writer, reader, written);
-        });
+        };
+
+        if pairing.is_latest() {
+            pairing.both_ways(case);
+        } else {
+            pairing.old_then_new(case);
+        }
     }
 }
 
 pub(super) fn locks_and_history_stay(pairing: Pairing) {
+    let mut listings = vec![("status --json", 4)];
+    if pairing.store.has_history() {
+        listings.push(("history --json blocked once closed failed leased", 3));
+    }
+    let list = |host: &Host| -> Vec<Vec<Value>> {
+        listings
+            .iter()
+            .map(|&(line, count)| listed_rows(host, line, count))
+            .collect()
+    };
+
     let write = |writer: &Host| {
         writer.ok("block blocked --for 1h --reason maintenance");
         writer.assert_runs("-k once --once-per 1h");
         writer.assert_runs("-k closed --at-least 1h");
         writer.call("run -k failed --note text false").run().code(1);
-        writer
-            .ok("acquire -k leased -t 60s --note text --json")
-            .json()
+        let lease = writer.ok("acquire -k leased -t 60s --note text --json");
+        (lease.json(), list(writer))
     };
-    hand_over(pairing, write, |writer, reader, lease| {
-        assert_same_rows(writer, reader, "status --json", 4);
+    hand_over(pairing, write, |writer, reader, (lease, written)| {
+        assert_same_fields(&written.concat(), &list(reader).concat(), reader);
         if pairing.store.has_history() {
-            let of_all_keys = "history --json blocked once closed failed leased";
-            assert_same_rows(writer, reader, of_all_keys, 3);
-            // To a release, the record of the block is an entry of one more key.
+            // The record of the block is an entry of one more key.
             for host in [writer, reader] {
                 let entries = host.ok("history --json").json();
                 let entries = entries.as_array().expect("an array").iter();
@@ -67,23 +85,22 @@ pub(super) fn locks_and_history_stay(pairing: Pairing) {
     });
 }
 
+/// Returns the rows that a command prints, of which there have to be `count`.
+fn listed_rows(host: &Host, line: &str, count: usize) -> Vec<Value> {
+    let printed = host.ok(line).json();
+    let rows = printed.as_array().expect("an array");
+    assert_eq!(rows.len(), count, "{line} of {host:?}: {printed}");
+    rows.clone()
+}
+
 /// Compares the fields that both versions print. `surface` ensures that none is removed.
-fn assert_same_rows(writer: &Host, reader: &Host, line: &str, count: usize) {
-    let [written, read] = [writer, reader].map(|host| {
-        let rows = host.ok(line).json();
-        assert_eq!(
-            rows.as_array().map(Vec::len),
-            Some(count),
-            "{host:?}: {rows}"
-        );
-        rows
-    });
-    for index in 0..count {
-        for (field, value) in written[index].as_object().expect("an object") {
-            if let Some(seen) = read[index].get(field)
+fn assert_same_fields(written: &[Value], read: &[Value], reader: &Host) {
+    for (written, read) in written.iter().zip(read) {
+        for (field, value) in written.as_object().expect("an object") {
+            if let Some(seen) = read.get(field)
                 && !MOVING.contains(&field.as_str())
             {
-                assert_eq!(seen, value, "{field} in {line} of {reader:?}");
+                assert_eq!(seen, value, "{field} in {read} of {reader:?}");
             }
         }
     }
@@ -112,7 +129,6 @@ pub(super) fn schedules_stay(pairing: Pairing) {
     });
 }
 
-/// Also for a release that knows nothing of schedules.
 pub(super) fn schedules_survive_an_old_host(pairing: Pairing) {
     pairing.old_then_new(|old, new| {
         new.ok(SCHEDULED).stdout("ran\n");

@@ -103,8 +103,7 @@ fn compete(host: &Host, options: &str, job: &str, files: &Path, end: Instant) ->
         });
         let output = running.wait();
         longest = longest.max(start.elapsed());
-        // A version before 0.2.1 takes shared holders for another number of slots.
-        let is_refused = !options.contains("--wait") && matches!(status(&output), 75 | 78);
+        let is_refused = !options.contains("--wait") && status(&output) == 75;
         if !is_refused {
             output.code(0);
         }
