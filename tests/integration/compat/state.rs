@@ -85,13 +85,14 @@ pub(super) fn the_record_of_a_move_stays(pairing: Pairing) {
         }
     };
     hand_over(pairing, write, |writer, reader, ()| {
-        let start = |host: &Host, name, hours_ago| {
-            let line = format!("{} \"$0\" run {}", on_host(name), options(hours_ago));
+        let start = |host: &Host, name, options: String| {
+            let line = format!("{} \"$0\" run {options}", on_host(name));
             host.shell(&line).run().code(0)
         };
-        start(reader, "web-2", 5).stdout("ran\n");
+        // Only a person may start a due time from before the job was declared.
+        start(reader, "web-2", format!("--trigger manual {}", options(5))).stdout("ran\n");
         reader.ok("gc");
-        start(writer, "web-1", 3).stdout("");
+        start(writer, "web-1", options(3)).stdout("");
         reader.ok("status --check");
     });
 }
