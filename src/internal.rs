@@ -53,7 +53,7 @@ pub mod schedule {
     use std::time::Duration;
 
     use crate::lock::Key;
-    use crate::schedule::ScheduleState;
+    use crate::records::Job;
 
     /// What the contract suite checks of a stored schedule.
     #[derive(Debug, PartialEq, Eq)]
@@ -66,10 +66,10 @@ pub mod schedule {
         pub ago: Duration,
     }
 
-    impl From<ScheduleState> for Schedule {
-        fn from(ScheduleState { job, .. }: ScheduleState) -> Self {
+    impl From<Job> for Schedule {
+        fn from(job: Job) -> Self {
             Self {
-                key: job.key().clone(),
+                key: job.key.clone(),
                 every: job.interval(),
                 host: job.last_success().map(|(host, _)| host.to_owned()),
                 ago: job.time_since_done_or_created(),

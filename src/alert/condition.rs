@@ -109,12 +109,12 @@ impl KeyCondition {
             return self;
         };
 
-        let job = &schedule.job;
-        let lost = job.first_open_due_time();
-        let period = job.next_due(lost).since(lost);
+        let lost = schedule.first_open_due_time();
+        let period = schedule.next_due(lost).since(lost);
         // The next due time's own grace can be far longer: with `*/5 9-17 * * *`, that of 17:55
         // follows from the whole night.
-        let has_waited = job.now.since(lost) > period + job.grace(lost) || job.was_due_after(lost);
+        let has_waited = schedule.now.since(lost) > period + schedule.grace(lost)
+            || schedule.was_due_after(lost);
         if period > NEXT_START_WAIT_MAX || has_waited {
             return self;
         }
@@ -168,7 +168,7 @@ impl KeyCondition {
 fn may_recover_from_failure(facts: Facts<'_>) -> bool {
     let may_recover_within_grace = facts
         .schedule
-        .is_some_and(|state| state.job.may_recover_within_grace());
+        .is_some_and(|state| state.may_recover_within_grace());
     // Only `--at-most-once` forbids another run; `--tries` allows one after an interruption.
     let may_run_again = facts.host_of_at_most_once_run().is_none();
     let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
@@ -199,9 +199,7 @@ fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -
 /// Returns whether the schedule was edited during the current run. The job then has no open due
 /// time, but the run for the old due time has yet to succeed.
 fn was_edited_during_run(facts: Facts<'_>) -> bool {
-    let edited_at = facts
-        .schedule
-        .and_then(|state| state.job.records.edited_at());
+    let edited_at = facts.schedule.and_then(|state| state.times.edited_at());
     let began = facts
         .oldest_row(Holder::is_running)
         .and_then(Holder::grant_time);
@@ -212,7 +210,7 @@ fn was_edited_during_run(facts: Facts<'_>) -> bool {
 fn is_being_handed_over(facts: Facts<'_>) -> bool {
     let was_interrupted = facts
         .schedule
-        .is_some_and(|state| state.job.has_recorded_interruption());
+        .is_some_and(|state| state.has_recorded_interruption());
     was_interrupted
         && !facts.waiters.is_empty()
         && facts.blocking_row().is_none()
@@ -224,7 +222,7 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
 /// TTL to expire.
 fn awaits_takeover(facts: Facts<'_>) -> bool {
     let was_on_time = match (facts.schedule, facts.oldest_row(Holder::is_silent)) {
-        (Some(state), Some(run)) => state.job.was_timely_until_silent(run),
+        (Some(state), Some(run)) => state.was_timely_until_silent(run),
         _ => false,
     };
     was_on_time && !facts.waiters.is_empty() && facts.host_of_at_most_once_run().is_none()
@@ -233,10 +231,10 @@ fn awaits_takeover(facts: Facts<'_>) -> bool {
 /// Returns whether a host has just failed to find or execute the job's program. The key's queue
 /// does not show the other hosts while they let a preferred host go first.
 fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
-    let Some(job) = facts.schedule.map(|state| &state.job) else {
+    let Some(job) = facts.schedule else {
         return false;
     };
-    let Some(failure) = job.records.last_failure() else {
+    let Some(failure) = job.last_failure() else {
         return false;
     };
 

@@ -15,8 +15,7 @@ use super::notification::{
 use super::round::{Changes, Round, RoundPlan, StoredLedger};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
-use crate::records::{self, Ledger};
-use crate::schedule;
+use crate::records::{Ledger, Service, change_job};
 use crate::system::moment::HostTime;
 
 /// How many pages one call writes. etcd limits a transaction to 128 operations.
@@ -239,21 +238,27 @@ impl KeyUpdate {
     }
 
     fn record_as_sent(&self, recipient: &Key, rows: &mut Rows, now: Now) {
-        if self.has_suspicion() {
-            records::mark_suspicion_notified(rows, recipient, now);
-        }
-        if let Some(last) = self.last_restart {
-            records::mark_restarts_notified(rows, recipient, last, now);
-        }
-        for notice in self.host_notices() {
-            schedule::mark_notice_sent(rows, notice.id, now);
-        }
         if self.has_unnoted_block {
-            schedule::note_block(rows, now);
+            Service::note_block(rows, now);
         }
-        // This takes the miss off the list of `status`.
-        if let Some(last) = self.last_miss {
-            records::mark_gap_notified(rows, last, now);
-        }
+
+        change_job(rows, &self.key, now, |job, holders| {
+            if self.has_suspicion() {
+                job.evidence.variants.mark_suspicion_notified(recipient);
+            }
+            if let Some(last) = self.last_restart {
+                job.mark_restarts_notified(recipient, last);
+            }
+            for notice in self.host_notices() {
+                job.mark_notice_sent(notice.id);
+            }
+            if self.has_unnoted_block {
+                job.note_block(holders);
+            }
+            // This takes the miss off the list of `status`.
+            if let Some(last) = self.last_miss {
+                job.gaps.mark_notified(last);
+            }
+        });
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn notices_by_key(
     for &(id, at) in overview
         .schedules
         .iter()
-        .flat_map(|state| state.sent_notices())
+        .flat_map(|state| &state.roster.notices)
     {
         let last = last_sent.entry(id).or_insert(at);
         *last = at.max(*last);

@@ -170,10 +170,7 @@ impl Incident<'_> {
 
     /// Returns whether an idle job is next due in more than a day.
     fn is_next_run_far_off(&self) -> bool {
-        let next_due = self
-            .facts
-            .schedule
-            .map(|state| state.job.next_due(self.now));
+        let next_due = self.facts.schedule.map(|state| state.next_due(self.now));
         next_due.is_some_and(|due| due.since(self.now) > REMINDER_INTERVAL) && !self.facts.is_held()
     }
 
@@ -228,7 +225,7 @@ impl Incident<'_> {
         alert.next_due = self
             .facts
             .schedule
-            .map(|state| state.job.next_future_due_time());
+            .map(|state| state.next_future_due_time());
         self.record_sent(&alert);
         self.notifications.push(notification(alert));
     }

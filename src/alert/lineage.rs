@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::health::Overview;
-use crate::records::journal::keep_last;
+use crate::records::keep_last;
 
 /// How many fingerprints are kept for all jobs together, and the minimum for each job.
 const FINGERPRINTS_MAX: usize = 2000;
@@ -28,7 +28,7 @@ impl Lineage {
         let room = PER_JOB_MIN.max(FINGERPRINTS_MAX / overview.schedules.len().max(1));
         let mut before = std::mem::take(&mut self.0);
         for state in &overview.schedules {
-            let key = state.job.key().as_str();
+            let key = state.key.as_str();
             let mut seen = before.remove(key).unwrap_or_default();
             if !seen.contains(&state.fingerprint) {
                 seen.push(state.fingerprint);
@@ -40,7 +40,7 @@ impl Lineage {
 
     pub(super) fn recognizes_store(&self, overview: &Overview) -> bool {
         overview.schedules.iter().any(|state| {
-            let seen = self.0.get(state.job.key().as_str());
+            let seen = self.0.get(state.key.as_str());
             seen.is_some_and(|seen| seen.contains(&state.fingerprint))
         })
     }

@@ -104,7 +104,7 @@ impl HostMemory {
         // A job without a schedule has been retired, and is forgotten.
         let mut before = std::mem::take(&mut self.successes);
         for state in &overview.schedules {
-            let key = state.job.key();
+            let key = &state.key;
             let seen_before = before.remove(key.as_str());
             if let Some(seen) = SeenSuccess::updated(seen_before, state, known.get(key)) {
                 self.successes.insert(key.to_string(), seen);

@@ -7,7 +7,7 @@ use super::memory::Causes;
 use super::notification::{Alert, Notification};
 use super::sent::Sent;
 use crate::health::{Diagnosis, DiagnosisKind, describe_misses, with_advice_if_unexplained};
-use crate::records::journal::Missed;
+use crate::records::Missed;
 use crate::schedule::MissKind;
 use crate::system::moment::StoreTime;
 
@@ -31,7 +31,7 @@ impl NewGap {
 
         let Some((schedule, missed)) = facts
             .schedule
-            .and_then(|state| Some((state, state.last_gap()?)))
+            .and_then(|state| Some((state, state.gaps.last?)))
         else {
             entry.set_sent_misses(None);
             return None;
@@ -41,10 +41,7 @@ impl NewGap {
             return None;
         }
 
-        let ended = schedule
-            .job
-            .next_due(missed.last)
-            .min(schedule.job.done_or_created_at());
+        let ended = schedule.next_due(missed.last).min(schedule.done.since);
         let kind = match facts.resolution() {
             Some((resolved_at, _)) if resolved_at >= ended => MissKind::Harmless,
             _ => schedule.kind_of_gaps_after(last_sent),

@@ -2,8 +2,7 @@
 
 use crate::health::{AlertSeverity, Diagnosis, DiagnosisKind, HostProblem, Success};
 use crate::lock::Key;
-use crate::records::LedgerEntry;
-use crate::schedule::ScheduleState;
+use crate::records::{Job, LedgerEntry};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The contents of one message.
@@ -196,7 +195,7 @@ impl KeyUpdate {
 
     /// Returns whether the job's records show that no other host has sent the
     /// suspicion, the restart or a notice in this update.
-    pub(super) fn is_still_unsent(&self, state: &ScheduleState, recipient: &Key) -> bool {
+    pub(super) fn is_still_unsent(&self, state: &Job, recipient: &Key) -> bool {
         let suspicion = state.advice().suspicion();
         if self.has_suspicion()
             && !suspicion.is_some_and(|suspicion| suspicion.is_unsent_to(recipient))
@@ -205,7 +204,7 @@ impl KeyUpdate {
         }
 
         let was_sent_since = |notice: &HostNotice| {
-            let mut sent = state.sent_notices().iter();
+            let mut sent = state.roster.notices.iter();
             sent.any(|(id, at)| *id == notice.id && Some(*at) > notice.last_sent)
         };
         if self.host_notices().any(was_sent_since) {
@@ -215,7 +214,7 @@ impl KeyUpdate {
         let Some(due) = self.last_restart else {
             return true;
         };
-        let restarts = state.job.records.restarts();
+        let restarts = state.restarts();
         restarts
             .iter()
             .any(|restart| restart.due == due && restart.is_unsent_to(recipient))

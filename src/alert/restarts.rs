@@ -14,7 +14,7 @@ pub(super) fn add_notifications(update: &mut KeyUpdate, facts: Facts<'_>, recipi
         return;
     };
 
-    let mut restarts = schedule.job.records.restarts();
+    let mut restarts = schedule.restarts();
     restarts.retain(|restart| {
         restart.is_unsent_to(recipient) && is_recent(restart.due.taken_as_store_time(), schedule)
     });

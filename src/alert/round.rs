@@ -13,8 +13,7 @@ use crate::config::ConfigError;
 use crate::health::Overview;
 use crate::lock::Key;
 use crate::lock::rules::Rows;
-use crate::records::Ledger;
-use crate::schedule::ScheduleState;
+use crate::records::{Job, Ledger};
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 use crate::system::moment::{HostTime, StoreTime};
@@ -253,7 +252,7 @@ impl Round {
         &self,
         changes: &Changes,
         current: &StoredLedger,
-        schedules: &[ScheduleState],
+        schedules: &[Job],
     ) -> bool {
         let entries_before = changes.stored.ledger.entries();
         let entries_now = current.ledger.entries();
@@ -266,7 +265,7 @@ impl Round {
                 return true;
             }
 
-            let state = schedules.iter().find(|state| state.job.key() == key);
+            let state = schedules.iter().find(|state| state.key == *key);
             update.is_tracked_in_job_records()
                 && !state.is_some_and(|state| update.is_still_unsent(state, &self.recipient))
         })

@@ -13,7 +13,6 @@ use crate::lock::{
     Token, Ttl,
 };
 use crate::records::{self, LedgerEntry, MIN_UPTIME, Service, ServiceEnd, ServiceReport, Uptime};
-use crate::schedule;
 use crate::system::moment::HostTime;
 
 const STEP: Duration = Duration::from_secs(5);
@@ -198,12 +197,12 @@ impl Fleet {
 
     fn block(&mut self, length: Option<Duration>) {
         self.block_unnoted(length);
-        self.amend(schedule::note_block);
+        self.amend(Service::note_block);
     }
 
     fn unblock(&mut self) {
         assert!(self.amend(rules::unblock));
-        self.amend(schedule::note_block);
+        self.amend(Service::note_block);
     }
 
     fn amend<T>(&mut self, rule: fn(&mut Rows, Now) -> T) -> T {
@@ -266,7 +265,7 @@ impl Fleet {
         let mut sent = Vec::new();
         for update in updates_for(&key(), &self.ledger, &overview, &self.memory, now) {
             if update.has_unnoted_block {
-                self.amend(schedule::note_block);
+                self.amend(Service::note_block);
             }
             sent.extend(update.notifications.iter().map(|it| match it {
                 Notification::Trouble(it) => format!("{} {:?}", it.diagnosis.kind, it.severity),

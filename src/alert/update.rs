@@ -24,11 +24,7 @@ pub(super) fn updates_for(
     now: StoreTime,
 ) -> Vec<KeyUpdate> {
     let forgotten: Vec<_> = memory.incidents.forgotten_keys().collect();
-    let mut keys: BTreeSet<_> = overview
-        .schedules
-        .iter()
-        .map(|state| state.job.key())
-        .collect();
+    let mut keys: BTreeSet<_> = overview.schedules.iter().map(|state| &state.key).collect();
     keys.extend(overview.services.keys());
     keys.extend(overview.diagnoses.keys());
     keys.extend(known.keys());

@@ -105,7 +105,7 @@ fn count_runs_of_last_day(
     }
 
     let schedules = overview.schedules.iter().take(JOBS_MAX);
-    let keys: Vec<Key> = schedules.map(|state| state.job.key().clone()).collect();
+    let keys: Vec<Key> = schedules.map(|state| state.key.clone()).collect();
     let day = Duration::from_secs(24 * 3600);
     session.ask_if_permitted(|store| store.count_runs(&keys, day).map(Some))
 }

@@ -20,8 +20,8 @@ use crate::output::sentences::user_at_host;
 use crate::output::text::format_time_with_zone;
 use crate::output::{self, command_for_key, sanitize};
 use crate::problem::problem;
-use crate::records::Ledger;
-use crate::schedule::{self, ScheduleState};
+use crate::records::{Job, Ledger, change_job};
+use crate::schedule;
 use crate::store::StoreError;
 use crate::system::moment::StoreTime;
 
@@ -161,8 +161,10 @@ fn resolve_keys(session: &mut Session, keys: &[Key], reason: &str) -> Result<Exi
     let answers = session.write_and_confirm(|store, _| {
         let (sender, answers) = mpsc::channel();
         store.amend_all(keys, &|key, rows, now| {
-            let answer = schedule::resolve(rows, &by, reason, now)
-                .map(|()| Afterwards::from_rows(rows, now));
+            let answer = change_job(rows, key, now, |job, holders| {
+                job.resolve(holders, &by, reason)
+            })
+            .map(|()| Afterwards::from_rows(rows, now));
             sender.send((key.clone(), answer)).ok();
         })?;
         Ok(Vec::from_iter(answers.try_iter()))
@@ -227,8 +229,7 @@ impl Afterwards {
         Self {
             now: now.store_time(),
             has_expired_lease: holders.iter().any(|row| row.state == State::Expired),
-            due_at: ScheduleState::from_rows(rows, now)
-                .map(|state| state.job.first_open_due_time()),
+            due_at: Job::from_rows(rows, now).map(|state| state.first_open_due_time()),
         }
     }
 }
@@ -260,7 +261,7 @@ fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
     let facts = overview.facts(key);
     facts
         .schedule
-        .is_some_and(|state| state.job.needs_resolving(facts.rows))
+        .is_some_and(|state| state.needs_resolving(facts.rows))
 }
 
 fn running_job<'a>(overview: &'a Overview, key: &Key) -> Option<&'a Holder> {

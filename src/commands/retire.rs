@@ -11,9 +11,7 @@ use crate::exit::{Exit, Status};
 use crate::lock::{Entry, Key};
 use crate::output;
 use crate::output::sentences::format_missed_times;
-use crate::records::Repeats;
-use crate::records::journal::Missed;
-use crate::schedule;
+use crate::records::{Missed, change_job};
 use crate::store::Declarations;
 use crate::system::clock;
 
@@ -29,7 +27,8 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         .is_empty();
     let declared = session.ask_if_permitted(|store| store.declarations(Some(key)))?;
 
-    session.write_and_confirm(|store, _| store.amend(key, Repeats::note_retirement))?;
+    let rule = |rows: &mut _, now| change_job(rows, key, now, |job, _| job.note_retirement());
+    session.write_and_confirm(|store, _| store.amend(key, rule))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known =
         session.write_and_confirm(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
@@ -100,8 +99,9 @@ fn retire_host(mut session: Session, name: &str, key: Option<&Key>) -> Result<Ex
     }
 
     for state in &schedules {
-        let rule = |rows: &mut _, now| schedule::forget_host(rows, name, now);
-        session.write_and_confirm(|store, _| store.amend(state.job.key(), rule))?;
+        let rule =
+            |rows: &mut _, now| change_job(rows, &state.key, now, |job, _| job.forget_host(name));
+        session.write_and_confirm(|store, _| store.amend(&state.key, rule))?;
     }
 
     let text = format_args!(
@@ -117,7 +117,7 @@ fn retire_host(mut session: Session, name: &str, key: Option<&Key>) -> Result<Ex
 
 /// Returns the last missed due times if no alert has reported them. Retiring deletes them with the schedule.
 fn unreported_missed_times(declared: &Declarations) -> Option<Missed> {
-    let gap = declared.schedules.first()?.last_gap()?;
+    let gap = declared.schedules.first()?.gaps.last?;
     if gap.is_notified { None } else { Some(gap) }
 }
 

@@ -132,7 +132,7 @@ impl CheckResult {
         let key = facts.key;
         let overdue_schedule = facts
             .schedule
-            .filter(|state| state.job.is_overdue() || state.job.is_overdue_by_replaced_times());
+            .filter(|state| state.is_overdue() || state.is_overdue_by_replaced_times());
         if overdue_schedule.is_some() {
             self.overdue += 1;
         }
@@ -147,11 +147,11 @@ impl CheckResult {
             };
             self.add(level, key, format!("\"{key}\""), Some(&planned));
         } else if let Some(schedule) = overdue_schedule {
-            let since = match schedule.job.last_success() {
+            let since = match schedule.last_success() {
                 Some((_host, at)) => at,
-                None => schedule.job.done_or_created_at(),
+                None => schedule.done.since,
             };
-            let ago = format_duration(schedule.job.now.since(since));
+            let ago = format_duration(schedule.now.since(since));
             let every = format_frequency(schedule);
             let text = format!("\"{key}\" is due {every}, but has not succeeded for {ago}");
             self.add(Level::Critical, key, text, Some(diagnosis));

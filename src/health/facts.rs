@@ -10,8 +10,8 @@ use crate::masking::shown_command;
 use crate::output::Suggester;
 use crate::output::sentences::user_at_host;
 use crate::output::text::format_time_with_zone;
-use crate::records::{Resolution, Service};
-use crate::schedule::{ScheduleState, is_too_long, is_usual_duration};
+use crate::records::{Job, Resolution, Service};
+use crate::schedule::{is_too_long, is_usual_duration};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Everything known about a key.
@@ -19,7 +19,7 @@ use crate::system::moment::{HostTime, StoreTime};
 pub(crate) struct Facts<'a> {
     pub key: &'a Key,
     pub rows: &'a [Holder],
-    pub schedule: Option<&'a ScheduleState>,
+    pub schedule: Option<&'a Job>,
     pub service: Option<&'a Service>,
     /// Empty without a history.
     pub past: &'a Past,
@@ -33,9 +33,7 @@ pub(crate) struct Facts<'a> {
 impl<'a> Facts<'a> {
     /// Returns how long the job usually takes.
     pub(crate) fn usual_duration(&self) -> Option<Duration> {
-        self.past
-            .usual
-            .or_else(|| self.schedule?.job.records.last_duration())
+        self.past.usual.or_else(|| self.schedule?.last_duration())
     }
 
     /// Returns the oldest run in progress if it has taken much longer than usual, unless a recent
@@ -55,7 +53,7 @@ impl<'a> Facts<'a> {
 
     /// Returns the length of the longest recent success.
     fn longest_success(&self) -> Option<Duration> {
-        let in_schedule = self.schedule.and_then(ScheduleState::longest_success);
+        let in_schedule = self.schedule.and_then(Job::longest_success);
         self.past.longest.max(in_schedule)
     }
 
@@ -63,11 +61,11 @@ impl<'a> Facts<'a> {
     pub(crate) fn last_success(&self) -> Option<Success> {
         let in_history = self.past.success.as_ref();
         if let Some(schedule) = self.schedule
-            && let Some((host, at)) = schedule.job.last_success()
+            && let Some((host, at)) = schedule.last_success()
         {
             let took = in_history
                 .and_then(|run| run.took)
-                .or(schedule.job.records.last_duration());
+                .or(schedule.last_duration());
             return Some(Success {
                 at,
                 host: host.to_owned(),
@@ -85,13 +83,13 @@ impl<'a> Facts<'a> {
     /// Returns whether the job has a due time that has come, and has had no success.
     pub(crate) fn is_due(&self) -> bool {
         self.schedule
-            .is_some_and(|state| state.job.first_open_due_time() <= state.job.now)
+            .is_some_and(|state| state.first_open_due_time() <= state.now)
     }
 
     /// Returns the due time of the next run. This is in the past only if the first start for that due
     /// time is still expected.
     pub(crate) fn next_due(&self) -> Option<StoreTime> {
-        let job = &self.schedule?.job;
+        let job = self.schedule?;
         let has_had_its_chance =
             self.is_held() || self.has_dead_run() || self.has_failed() || self.is_overdue();
         Some(if has_had_its_chance {
@@ -108,14 +106,14 @@ impl<'a> Facts<'a> {
     }
 
     pub(crate) fn is_overdue(&self) -> bool {
-        self.schedule.is_some_and(|state| state.job.is_overdue())
+        self.schedule.is_some_and(|state| state.is_overdue())
     }
 
     /// Returns whether the job has been due since `moment`, and is not running although it should be.
     pub(crate) fn has_failed_to_start_since(&self, moment: StoreTime) -> bool {
         let was_due = self
             .schedule
-            .is_some_and(|state| state.job.was_due_after(moment));
+            .is_some_and(|state| state.was_due_after(moment));
         was_due && !self.rows.iter().any(Holder::is_running)
     }
 
@@ -129,7 +127,7 @@ impl<'a> Facts<'a> {
     /// Returns whether a job with a confirmed mismatch is idle and has missed two due times, grace
     /// included. The mismatch alone could explain one missed due time.
     pub(super) fn has_stopped_with_mismatch(&self) -> bool {
-        let Some(job) = self.schedule.map(|state| &state.job) else {
+        let Some(job) = self.schedule else {
             return false;
         };
         job.is_overdue()
@@ -140,7 +138,7 @@ impl<'a> Facts<'a> {
 
     /// Returns the masked command that a kind of trouble is about. Other commands may share a job's key.
     pub(crate) fn command_for(&self, kind: DiagnosisKind) -> Option<String> {
-        let job = self.schedule.map(|state| &state.job);
+        let job = self.schedule;
         let lease = self.oldest_row(|row| row.kind == Kind::Run && row.state != State::Done);
         let holder = lease.map(|row| &row.claimant);
         let who = match kind {
@@ -157,7 +155,7 @@ impl<'a> Facts<'a> {
         // history.
         let command = match who {
             Some(who) => who.command.clone(),
-            None => job?.records.last_run()?.job.command,
+            None => job?.last_run()?.job.command,
         };
         if command.is_empty() {
             return None;
@@ -206,8 +204,7 @@ impl<'a> Facts<'a> {
 
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
-            schedule.job.records.has_success_or_resolution()
-                && schedule.job.done_or_created_at() >= failed_at
+            schedule.has_success_or_resolution() && schedule.done.since >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
     }
@@ -217,7 +214,7 @@ impl<'a> Facts<'a> {
         let ends = [
             self.past.last.as_ref().and_then(|run| run.end_time()),
             self.past.success.as_ref().map(|run| run.at),
-            self.schedule.and_then(|state| state.job.failed_at()),
+            self.schedule.and_then(|state| state.failed_at()),
             self.last_success().map(|run| run.at),
         ];
         ends.into_iter().flatten().max()
@@ -225,7 +222,7 @@ impl<'a> Facts<'a> {
 
     /// Returns whether the last run that has ended was a failure.
     pub(crate) fn has_failed(&self) -> bool {
-        let in_schedule = self.schedule.and_then(|state| state.job.failed_at());
+        let in_schedule = self.schedule.and_then(|state| state.failed_at());
         self.recorded_failure().is_some() || in_schedule.is_some()
     }
 
@@ -238,20 +235,18 @@ impl<'a> Facts<'a> {
 
     /// Returns the host of a run with `--at-most-once` whose due time has had no success.
     pub(crate) fn host_of_at_most_once_run(&self) -> Option<String> {
-        self.schedule?.job.host_of_at_most_once_run()
+        self.schedule?.host_of_at_most_once_run()
     }
 
     /// Returns the next due time if a move has left no way to rerun the job before then.
     pub(super) fn next_run_if_move_prevents_rerun(&self) -> Option<StoreTime> {
-        self.schedule?.job.next_run_if_move_prevents_rerun()
+        self.schedule?.next_run_if_move_prevents_rerun()
     }
 
     /// Returns whether the job has `--at-most-once`, or its last run had it.
     pub(super) fn is_at_most_once(&self) -> bool {
         self.past.details.has_at_most_once()
-            || self
-                .schedule
-                .is_some_and(|state| state.job.is_at_most_once())
+            || self.schedule.is_some_and(|state| state.is_at_most_once())
     }
 
     /// Like [`Self::is_at_most_once`], but any recent run counts.
@@ -259,14 +254,14 @@ impl<'a> Facts<'a> {
         self.is_at_most_once()
             || self
                 .schedule
-                .is_some_and(|state| !state.job.records.at_most_once_runs().is_empty())
+                .is_some_and(|state| !state.runs.at_most_once.is_empty())
     }
 
     /// Returns whether a job is only declared: no host has ever started it.
     pub(crate) fn has_never_started(&self) -> bool {
         // A store without a history has only the schedule's records.
         let has_records = self.schedule.is_some_and(|state| {
-            state.advice().last_start().is_some() || state.job.failed_at().is_some()
+            state.advice().last_start().is_some() || state.failed_at().is_some()
         });
         self.last_success().is_none()
             && self.past.last.is_none()
@@ -283,7 +278,7 @@ impl<'a> Facts<'a> {
             return Some((entry.end_time()?, format!("by {by}: {why}")));
         }
 
-        let Resolution { at, by, reason, .. } = self.schedule?.job.records.resolution.as_ref()?;
+        let Resolution { at, by, reason, .. } = self.schedule?.done.resolution.as_ref()?;
         Some((*at, format!("by {by}: {reason}")))
     }
 

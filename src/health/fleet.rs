@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::overview::Overview;
 use crate::lock::{Key, Owner};
+use crate::records::Job;
 use crate::records::roster::{RosterEntry, RunLimits};
-use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
 /// How many hosts have to follow each other before their names count as short-lived. Two are just
@@ -113,15 +113,12 @@ impl<'a> Fleet<'a> {
             let jobs = scheduled_jobs(state, overview);
             if state.may_have_more_hosts() {
                 if jobs.iter().all(|(_, job)| !job.is_short_lived) {
-                    fleet.sampled_keys.insert(state.job.key());
+                    fleet.sampled_keys.insert(&state.key);
                 }
             } else {
                 let current = jobs.iter().filter(|(_, job)| job.role != Role::Absent);
                 let hosts = current.map(|(host, _)| *host).collect();
-                keys_by_hosts
-                    .entry(hosts)
-                    .or_default()
-                    .push(state.job.key());
+                keys_by_hosts.entry(hosts).or_default().push(&state.key);
             }
             for (host, job) in jobs {
                 jobs_by_host.entry(host).or_default().push(job);
@@ -173,11 +170,8 @@ impl<'a> Fleet<'a> {
 }
 
 /// Returns the hosts of a scheduled job, each with its part in the job.
-fn scheduled_jobs<'a>(
-    state: &'a ScheduleState,
-    overview: &'a Overview,
-) -> Vec<(&'a str, HostJob<'a>)> {
-    let key = state.job.key();
+fn scheduled_jobs<'a>(state: &'a Job, overview: &'a Overview) -> Vec<(&'a str, HostJob<'a>)> {
+    let key = &state.key;
     let entries: Vec<_> = state.hosts().collect();
     let mut jobs = Vec::new();
 

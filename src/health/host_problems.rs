@@ -65,9 +65,9 @@ pub(crate) fn host_problems_among(
                 HostTrouble::TwoUsers(_) => HostProblemKind::TwoUsers,
                 HostTrouble::Lost { .. } => HostProblemKind::Lost,
             };
-            if counts(state.job.key(), kind) {
+            if counts(&state.key, kind) {
                 let group = grouped.entry((kind, finding.host.clone())).or_default();
-                group.push((state.job.key(), finding));
+                group.push((&state.key, finding));
             }
         }
     }

@@ -43,7 +43,7 @@ fn diagnosis_after_block(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagno
         "it was due during a block that ended at {}",
         facts.format_time(end)
     );
-    let due_again = facts.format_time(schedule.job.next_due(end));
+    let due_again = facts.format_time(schedule.next_due(end));
     let step = format!("nothing, if the job can wait for its next run at {due_again}");
     Some(Diagnosis::new(kind, &headline, &step))
 }
@@ -52,7 +52,7 @@ fn diagnosis_after_block(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagno
 /// run that was missed before the block, nor one that has failed.
 pub(super) fn has_skipped_the_open_runs(facts: Facts<'_>) -> bool {
     let is_excused = facts.schedule.is_some_and(|state| {
-        state.end_of_excusing_maintenance().is_some() && !state.job.is_overdue_by_replaced_times()
+        state.end_of_excusing_maintenance().is_some() && !state.is_overdue_by_replaced_times()
     });
     is_excused && !facts.has_failed() && !facts.has_dead_run()
 }

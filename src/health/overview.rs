@@ -10,8 +10,7 @@ use super::past::Past;
 use super::rules::diagnose;
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
-use crate::records::{Ledger, Mark, Service};
-use crate::schedule::ScheduleState;
+use crate::records::{Job, Ledger, Mark, Service};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The state of some locks at one moment.
@@ -20,7 +19,7 @@ pub(crate) struct Overview {
     /// The rows, sorted by key and slot.
     pub rows: Vec<Holder>,
     /// The schedules, sorted by key.
-    pub schedules: Vec<ScheduleState>,
+    pub schedules: Vec<Job>,
     pub services: BTreeMap<Key, Service>,
     /// Keys that the user named, but that have no row, no schedule and no service.
     pub free: Vec<Key>,
@@ -54,21 +53,18 @@ pub(crate) struct Overview {
 impl Overview {
     /// Builds an overview from the store's rows and schedules. Sorts them again, because the server
     /// may use a different collation.
-    pub(crate) fn from_lock_table(
-        mut rows: Vec<Holder>,
-        mut schedules: Vec<ScheduleState>,
-    ) -> Self {
+    pub(crate) fn from_lock_table(mut rows: Vec<Holder>, mut schedules: Vec<Job>) -> Self {
         rows.sort_unstable_by(|a, b| {
             (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot))
         });
-        schedules.sort_unstable_by(|a, b| a.job.key().cmp(b.job.key()));
+        schedules.sort_unstable_by(|a, b| a.key.cmp(&b.key));
 
         let mut overview = Self {
             rows,
             ..Self::default()
         };
         for state in schedules {
-            let holders = overview.rows_of(state.job.key());
+            let holders = overview.rows_of(&state.key);
             overview.schedules.push(state.with_holders(holders));
         }
         overview
@@ -77,7 +73,7 @@ impl Overview {
     /// Returns every key that has a row, a schedule, a service or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
-        let scheduled = self.schedules.iter().map(|state| state.job.key());
+        let scheduled = self.schedules.iter().map(|state| &state.key);
         held.chain(scheduled)
             .chain(self.services.keys())
             .chain(self.pasts.keys())
@@ -91,10 +87,10 @@ impl Overview {
         &rest[..count]
     }
 
-    pub(crate) fn schedule_of(&self, key: &Key) -> Option<&ScheduleState> {
+    pub(crate) fn schedule_of(&self, key: &Key) -> Option<&Job> {
         let index = self
             .schedules
-            .binary_search_by_key(&key, |schedule| schedule.job.key())
+            .binary_search_by_key(&key, |schedule| &schedule.key)
             .ok()?;
         self.schedules.get(index)
     }
@@ -124,7 +120,7 @@ impl Overview {
     pub(crate) fn diagnose_all(&mut self) {
         let mut schedules = std::mem::take(&mut self.schedules);
         for state in &mut schedules {
-            let key = state.job.key();
+            let key = &state.key;
             let longest = self.pasts.get(key).and_then(|past| past.longest);
             let holders = self.rows_of(key);
             state.reassess_run_duration(longest, holders);
@@ -155,10 +151,10 @@ impl Overview {
         self.rows.retain(|row| !replaced.contains(&row.grant.key));
         self.rows.append(&mut newer.rows);
         self.schedules
-            .retain(|schedule| !replaced.contains(schedule.job.key()));
+            .retain(|schedule| !replaced.contains(&schedule.key));
         self.schedules.append(&mut newer.schedules);
         self.rows.sort_by(|a, b| a.grant.key.cmp(&b.grant.key));
-        self.schedules.sort_by(|a, b| a.job.key().cmp(b.job.key()));
+        self.schedules.sort_by(|a, b| a.key.cmp(&b.key));
 
         for key in keys {
             self.services.remove(key);
@@ -216,7 +212,7 @@ impl Overview {
             .iter()
             .filter(|row| row.state.is_live())
             .map(|row| &row.grant.key);
-        let scheduled = self.schedules.iter().map(|state| state.job.key());
+        let scheduled = self.schedules.iter().map(|state| &state.key);
         let are_all_blocked = held
             .chain(scheduled)
             .chain(self.services.keys())

@@ -90,7 +90,7 @@ fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
 
 /// Returns the warning that a rerun ignores the job's `--wait`. An alert may be read hours after it was sent.
 fn warning_of_deadline(facts: Facts<'_>) -> Option<String> {
-    let deadline = facts.format_time(facts.schedule?.job.start_deadline()?);
+    let deadline = facts.format_time(facts.schedule?.start_deadline()?);
     Some(if is_past_deadline(facts) {
         format!("this overrides the --wait deadline of {deadline}")
     } else {
@@ -100,8 +100,8 @@ fn warning_of_deadline(facts: Facts<'_>) -> Option<String> {
 
 fn is_past_deadline(facts: Facts<'_>) -> bool {
     facts.schedule.is_some_and(|state| {
-        let deadline = state.job.start_deadline();
-        deadline.is_some_and(|deadline| deadline < state.job.now)
+        let deadline = state.start_deadline();
+        deadline.is_some_and(|deadline| deadline < state.now)
     })
 }
 
@@ -144,7 +144,7 @@ fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Opt
     // The fix may have come with the new command.
     if facts
         .schedule
-        .is_some_and(|state| state.job.is_replaced_command(who))
+        .is_some_and(|state| state.is_replaced_command(who))
     {
         return None;
     }
@@ -159,10 +159,10 @@ fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Opt
     let schedule = match (facts.schedule, facts.past.due) {
         (Some(state), Some(due)) => {
             // The command would have the stored times, and so make up for another due time.
-            if last.is_failure() && state.job.was_run_from_outdated_line(due, last.end_time()?) {
+            if last.is_failure() && state.was_run_from_outdated_line(due, last.end_time()?) {
                 return None;
             }
-            Some((state.job.every(), state.job.records.grace()))
+            Some((state.every(), state.times.grace))
         }
         _ => None,
     };

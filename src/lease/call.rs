@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
-use crate::records::{Condition, Mark, MarkCheck};
-use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart, Sighting, Stage};
+use crate::records::{Condition, Job, Mark, MarkCheck, change_job};
+use crate::schedule::{CheckIn, CheckedIn, ScheduledStart, Sighting, Stage};
+use crate::store::check_out;
 use crate::store::queue::QueueStep;
 use crate::store::{
     Acquired, Amendment, Backend, Connected, End, Released, Renewed, Revive, RunContext, StoreError,
@@ -66,13 +67,13 @@ pub(crate) enum Reply {
     /// To [`Call::Look`].
     Looked(Result<Vec<Holder>>),
     /// To [`Call::ReadSchedule`]: `None` if the key has no scheduled job.
-    ScheduleRead(Result<Option<Box<ScheduleState>>>),
+    ScheduleRead(Result<Option<Box<Job>>>),
     /// To [`Call::FindUnreportedRun`]: if there is one, the time left on its lease, which may be zero.
     UnreportedRun(Result<Option<Duration>>),
     /// To [`Call::Wait`].
     Queued(Result<QueueStep>),
     /// To [`Call::CheckIn`].
-    CheckedIn(Result<Box<ScheduleState>>),
+    CheckedIn(Result<Box<CheckedIn>>),
     /// To [`Call::CheckMark`]: the mark that makes the run needless, if there is one.
     MarkChecked(Result<Option<Box<Mark>>>),
     /// To [`Call::Renew`].
@@ -149,7 +150,11 @@ impl Call {
                 Reply::Recorded(Ok(()))
             }
             Self::NoteHost(sighting) => {
-                let rule = |rows: &mut Rows, now| sighting.record(rows, now);
+                let rule = |rows: &mut Rows, now| {
+                    change_job(rows, &sighting.key, now, |job, _| {
+                        job.note_sighting(&sighting)
+                    })
+                };
                 store
                     .amend_for(Amendment::EndOfRun, &sighting.key, rule)
                     .ok();
@@ -165,7 +170,7 @@ impl Call {
     }
 }
 
-fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<ScheduleState>>> {
+fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<Job>>> {
     Ok(store.declarations(Some(key))?.schedules.pop().map(Box::new))
 }
 
@@ -177,7 +182,7 @@ fn find_unreported_run(
     start: &ScheduledStart,
 ) -> Result<Option<Duration>> {
     let schedule = read_schedule(store, key)?;
-    let Some(token) = schedule.and_then(|state| state.job.unreported_run_for(start)) else {
+    let Some(token) = schedule.and_then(|state| state.unreported_run_for(start)) else {
         return Ok(None);
     };
 
@@ -199,18 +204,14 @@ fn is_lease_intact(store: &mut dyn Backend, grant: &Grant, deadline: Tick) -> bo
 
 /// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could
 /// start the job again after a failover.
-fn check_in(store: &mut dyn Backend, call: &CheckIn) -> Result<Box<ScheduleState>> {
-    let state = store.check_in(call)?;
+fn check_in(store: &mut dyn Backend, call: &CheckIn) -> Result<Box<CheckedIn>> {
+    let answer = store.check_in(call)?;
 
     let has_lease = matches!(call.stage, Stage::Granted(_));
-    let is_skipped = state
-        .answer
-        .as_ref()
-        .is_some_and(|answer| answer.skip_reason.is_some());
-    if has_lease && !is_skipped {
+    if has_lease && answer.skip_reason.is_none() {
         store.await_replicas()?;
     }
-    Ok(Box::new(state))
+    Ok(Box::new(answer))
 }
 
 /// Like [`check_mark`]. If the check stores the number of `--order`, the replicas have to confirm it.
@@ -249,7 +250,7 @@ fn finish_scheduled(
     entry: &Entry,
     context: &RunContext,
 ) -> Result<Released> {
-    let note = |rows: &mut Rows, now| schedule::record_run_end(rows, entry, start, now);
+    let note = |rows: &mut Rows, now| check_out::record_run_end(rows, entry, start, now);
     if store.release_with_records(entry, end, Some(context), &note)? {
         return Ok(Released::Released);
     }
@@ -281,7 +282,7 @@ fn release_and_mark_done(store: &mut dyn Backend, entry: &Entry) -> Result<Relea
 
     let note = |rows: &mut Rows, now| {
         check.apply(rows, now);
-        schedule::record_unscheduled_run_end(rows, entry, now);
+        check_out::record_unscheduled_run_end(rows, entry, now);
     };
     if store.release_with_records(entry, end, None, &note)? {
         return Ok(Released::Released);

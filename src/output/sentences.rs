@@ -7,10 +7,8 @@ use super::text::{format_duration, format_time_from_now, format_time_with_zone, 
 use crate::lock::{Claimant, Holder, HolderDisplay, Key, Kind, State, Waiter, foremost};
 use crate::masking::shown_command;
 use crate::problem::{Problem, problem};
-use crate::records::journal::Missed;
-use crate::records::repeats::Restart;
-use crate::records::{Mark, MarkKind};
-use crate::schedule::{Every, MISSED_MAX, ScheduleState, ScheduledStart, SkipReason};
+use crate::records::{Job, Mark, MarkKind, Missed, Restart};
+use crate::schedule::{Every, MISSED_MAX, ScheduledStart, SkipReason};
 use crate::store::{Place, StoreError};
 use crate::system::clock;
 use crate::system::moment::HostTime;
@@ -345,9 +343,9 @@ pub(crate) fn format_missed_times(missed: Missed, now: HostTime) -> String {
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(crate) fn format_frequency(schedule: &ScheduleState) -> String {
-    match &schedule.job.calendar {
+pub(crate) fn format_frequency(schedule: &Job) -> String {
+    match &schedule.times.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
-        None => format!("every {}", format_duration(schedule.job.interval())),
+        None => format!("every {}", format_duration(schedule.interval())),
     }
 }

@@ -1,15 +1,9 @@
 //! The crontab lines that declarations have replaced. Under `--at-most-once`, they share their runs
 //! with the declared line.
-//!
-//! This has a slot of its own, because a host with an old crontab often has an old dblock too, and
-//! that would drop a new field from the records which it writes.
 
 use serde::{Deserialize, Serialize};
 
-use super::codec;
-use super::journal::keep_last;
-use crate::lock::rules::Rows;
-use crate::lock::{MOVES_SLOT, Now};
+use super::format::codec::keep_last;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The most entries in each list of [`Moves`].
@@ -25,18 +19,10 @@ pub(crate) struct Moves {
     pub(super) replaced: Vec<(u32, StoreTime)>,
     /// The due time of the last run whose host has declared other times since, and so lacks that run's line.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) updated: Option<HostTime>,
+    pub updated: Option<HostTime>,
 }
 
 impl Moves {
-    pub(crate) fn read(rows: &Rows) -> Self {
-        codec::read_beside_schedule(rows, MOVES_SLOT)
-    }
-
-    pub(crate) fn write(self, rows: &mut Rows, now: Now) {
-        codec::update_beside_schedule(rows, MOVES_SLOT, &self, now);
-    }
-
     /// Records that `lines` are declared for a job that has lately had the `known` ones.
     pub(crate) fn declare(&mut self, lines: Vec<u32>, known: Vec<u32>, now: StoreTime) {
         // A rollback only swaps two lines, which have shared their runs all along.
@@ -56,15 +42,6 @@ impl Moves {
             self.declared = lines;
             keep_last(&mut self.declared, LINES_MAX);
         }
-    }
-
-    /// Notes that the host of the run for `due` no longer has that run's line.
-    pub(crate) fn note_updated_host(&mut self, due: HostTime) {
-        self.updated = Some(due);
-    }
-
-    pub(crate) fn was_host_updated_after(&self, due: HostTime) -> bool {
-        self.updated == Some(due)
     }
 
     /// Returns since when two different lines have shared their runs, if they do.

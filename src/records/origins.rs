@@ -1,13 +1,11 @@
-//! Where a key's last invocations of dblock came from. The journal shortens commands and host
+//! Where a key's last invocations of dblock came from. A [`JobIdentity`] shortens commands and host
 //! names, which is good enough to show them but proves nothing, so this record has digests of the
 //! whole ones.
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, is_default};
+use super::format::codec::is_default;
 use super::job_identity::JobIdentity;
-use crate::lock::rules::Rows;
-use crate::lock::{Now, ORIGINS_SLOT};
 use crate::system::moment::HostTime;
 
 /// The most entries in [`WatchList::machines`].
@@ -26,13 +24,14 @@ pub(crate) struct Origins {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) other_line: Option<(u32, u32)>,
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) watch: WatchList,
+    pub watch: WatchList,
     #[serde(rename = "clash", skip_serializing_if = "is_default")]
-    pub(super) double_start: Option<DoubleStart>,
+    pub double_start: Option<DoubleStart>,
+    /// The start time of the last invocation that has reported that no try was left.
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) out_of_tries: Option<HostTime>,
+    pub out_of_tries: Option<HostTime>,
     #[serde(rename = "absent", skip_serializing_if = "is_default")]
-    pub(super) absent_preferred_host: Option<AbsentPreferredHost>,
+    pub absent_preferred_host: Option<AbsentPreferredHost>,
 }
 
 /// The first host of `--prefer`, while other hosts run the job.
@@ -74,12 +73,12 @@ pub(super) struct RunOrigin {
 /// command or, for an interval, in its time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct WatchList {
+pub(crate) struct WatchList {
     pub(super) due: HostTime,
     /// The most suspicious first.
     pub(super) machines: Vec<WatchedMachine>,
     /// A job that did not run for that due time.
-    pub(super) other: Option<JobIdentity>,
+    pub other: Option<JobIdentity>,
 }
 
 impl WatchList {
@@ -238,36 +237,6 @@ impl Origins {
         )
     }
 
-    /// Returns a job that a watched machine has started, and that did not run.
-    pub(crate) fn skipped_job(&self) -> Option<&JobIdentity> {
-        self.watch.other.as_ref()
-    }
-
-    pub(crate) fn set_skipped_job(&mut self, job: JobIdentity) {
-        self.watch.other = Some(job);
-    }
-
-    pub(crate) fn double_start(&self) -> Option<DoubleStart> {
-        self.double_start
-    }
-
-    pub(crate) fn set_double_start(&mut self, double_start: DoubleStart) {
-        self.double_start = Some(double_start);
-    }
-
-    /// Returns the start time of the last invocation that has reported that no try was left.
-    pub(crate) fn out_of_tries_reported_at(&self) -> Option<HostTime> {
-        self.out_of_tries
-    }
-
-    pub(crate) fn note_out_of_tries_reported(&mut self, started: HostTime) {
-        self.out_of_tries = Some(started);
-    }
-
-    pub(crate) fn absent_preferred_host(&self) -> Option<&AbsentPreferredHost> {
-        self.absent_preferred_host.as_ref()
-    }
-
     /// Records which preferred host has not begun the run for `due`, if any.
     pub(crate) fn set_absent_preferred_host(&mut self, host: Option<&str>, due: HostTime) {
         let Some(host) = host else {
@@ -281,19 +250,5 @@ impl Origins {
             _ => due,
         };
         self.absent_preferred_host = Some(AbsentPreferredHost { host, since });
-    }
-
-    pub(crate) fn read(rows: &Rows) -> Self {
-        codec::read_beside_schedule(rows, ORIGINS_SLOT)
-    }
-
-    /// Writes as much as fits into a row, unless that is stored already.
-    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
-        while !codec::fits_in_row(&self) {
-            if self.watch.machines.pop().is_none() {
-                self.watch = WatchList::default();
-            }
-        }
-        codec::write_beside_schedule(rows, ORIGINS_SLOT, &self, now);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::is_default;
+use super::format::codec::is_default;
 
 /// The JSON in the column `details`. A further fact needs no further column.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -77,7 +77,7 @@ impl RunDetails {
 
     #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
     pub(crate) fn from_json(json: &str) -> Self {
-        super::codec::decode(json)
+        super::format::codec::decode(json)
     }
 
     /// Returns `None` if there is nothing to store.
@@ -86,7 +86,7 @@ impl RunDetails {
         if is_default(self) {
             return None;
         }
-        Some(super::codec::encode(self))
+        Some(super::format::codec::encode(self))
     }
 }
 

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::codec;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Grant, Holder, Key, Now, Owner, Phase, Row, SERVICE_SLOT, State};
+use crate::lock::{Grant, Holder, Key, Now, Owner, State};
 use crate::system::moment::StoreTime;
 
 /// How long a service's first process has to live before the service counts as up. From then on,
@@ -33,12 +32,12 @@ pub(crate) struct Service {
     pub key: Key,
     /// The store's time at that read.
     pub now: StoreTime,
-    record: ServiceRecord,
+    pub(super) record: ServiceRecord,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct ServiceRecord {
+pub(super) struct ServiceRecord {
     /// When the service was declared, or last confirmed to be up.
     confirmed_at: StoreTime,
     /// The owner id of the lease that has confirmed it, until that run ends.
@@ -62,18 +61,6 @@ pub(crate) struct ServiceRun {
 }
 
 impl Service {
-    /// Reads a row. Returns `None` if it is not the record of a service.
-    pub(crate) fn read(row: &Row, now: Now) -> Option<Self> {
-        if row.grant.slot != SERVICE_SLOT {
-            return None;
-        }
-        Some(Self {
-            key: row.grant.key.clone(),
-            now: now.store_time(),
-            record: codec::decode_row(row),
-        })
-    }
-
     /// Returns whether the service is up, given the key's rows.
     pub(crate) fn is_up(&self, holders: &[Holder]) -> bool {
         let owner = self.record.confirmed_by.as_ref();
@@ -182,25 +169,6 @@ impl Service {
         let left = maintenance_left(&rules::holders(rows, now));
         service.record.block_end = Some(service.now + left);
         service.write(rows, now);
-    }
-
-    fn from_rows(rows: &Rows, now: Now) -> Option<Self> {
-        Self::read(rows.get(&SERVICE_SLOT)?, now)
-    }
-
-    fn write(self, rows: &mut Rows, now: Now) {
-        if Self::from_rows(rows, now).is_some_and(|stored| stored.record == self.record) {
-            return;
-        }
-
-        // Before 0.2.1, `gc` knows no records, but keeps a success that counts.
-        let json = codec::encode(&self.record);
-        let row = Row {
-            phase: Phase::Done,
-            done_until: i64::MAX,
-            ..codec::json_row(&self.key, SERVICE_SLOT, &json, now)
-        };
-        rows.insert(SERVICE_SLOT, row);
     }
 }
 
@@ -381,7 +349,8 @@ impl ServiceReport {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::Token;
+    use crate::lock::{SERVICE_SLOT, Token};
+    use crate::records::format::codec;
 
     #[test]
     fn the_stored_format_stays() {

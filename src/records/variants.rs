@@ -3,11 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, is_default};
+use super::format::codec::is_default;
+use super::format::ledger::Ledger;
 use super::job_identity::JobIdentity;
-use super::ledger::Ledger;
-use crate::lock::rules::Rows;
-use crate::lock::{Key, Now, VARIANTS_SLOT};
+use crate::lock::Key;
 use crate::system::moment::HostTime;
 
 /// The most entries in [`Variants::by_id`] and in [`Variants::by_text`].
@@ -27,7 +26,7 @@ pub(crate) struct Variants {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) by_text: Vec<Variant>,
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) suspicion: Option<Suspicion>,
+    pub suspicion: Option<Suspicion>,
 }
 
 /// One of the commands. It is stored as an array, so that enough of them fit into the row.
@@ -58,36 +57,19 @@ pub(crate) struct Suspicion {
     pub first: HostTime,
     pub last: HostTime,
     /// The time of the invocation that has printed this suspicion, if any.
-    pub(super) printed: Option<HostTime>,
+    pub printed: Option<HostTime>,
     /// Checksums of the recipients that `dblock alert` has notified.
     #[serde(rename = "told_to", skip_serializing_if = "is_default")]
     pub(super) notified: Vec<u32>,
 }
 
 impl Suspicion {
-    pub(crate) fn is_printed(&self) -> bool {
-        self.printed.is_some()
-    }
-
     /// A recipient that cannot be recorded is not notified, because it would be notified again and again.
     pub(crate) fn is_unsent_to(&self, recipient: &Key) -> bool {
         !self
             .notified
             .contains(&Ledger::recipient_checksum(recipient))
             && self.notified.len() < RECIPIENTS_MAX
-    }
-}
-
-/// Records that a recipient has been notified of a key's suspicion.
-pub(crate) fn mark_suspicion_notified(rows: &mut Rows, recipient: &Key, now: Now) {
-    let mut variants = Variants::read(rows);
-    if let Some(suspicion) = &mut variants.suspicion
-        && suspicion.is_unsent_to(recipient)
-    {
-        suspicion
-            .notified
-            .push(Ledger::recipient_checksum(recipient));
-        variants.write(rows, now);
     }
 }
 
@@ -148,14 +130,6 @@ impl Variants {
         !self.by_id.is_empty()
     }
 
-    pub(crate) fn suspicion(&self) -> Option<&Suspicion> {
-        self.suspicion.as_ref()
-    }
-
-    pub(crate) fn drop_suspicion_if(&mut self, is_outdated: impl FnOnce(&Suspicion) -> bool) {
-        self.suspicion.take_if(|known| is_outdated(known));
-    }
-
     /// Raises or confirms the suspicion that `count` commands, among them `jobs`, are different jobs.
     pub(crate) fn raise_suspicion(&mut self, jobs: [JobIdentity; 2], count: usize, due: HostTime) {
         let suspicion = self.suspicion.get_or_insert_with(|| Suspicion {
@@ -180,29 +154,22 @@ impl Variants {
         Some(suspicion.clone())
     }
 
-    pub(crate) fn read(rows: &Rows) -> Self {
-        codec::read_beside_schedule(rows, VARIANTS_SLOT)
-    }
-
-    /// Writes the record unless it is stored already. If it does not fit, the examples lose their
-    /// commands and schemas.
-    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
-        if !codec::fits_in_row(&self)
-            && let Some(suspicion) = &mut self.suspicion
+    /// Records that a recipient has been notified of the suspicion.
+    pub(crate) fn mark_suspicion_notified(&mut self, recipient: &Key) {
+        if let Some(suspicion) = &mut self.suspicion
+            && suspicion.is_unsent_to(recipient)
         {
-            for job in &mut suspicion.jobs {
-                job.command = "…".to_owned();
-                job.schema = None;
-            }
+            suspicion
+                .notified
+                .push(Ledger::recipient_checksum(recipient));
         }
-        codec::write_beside_schedule(rows, VARIANTS_SLOT, &self, now);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::ScheduleRow;
+    use crate::records::format::codec::Record;
 
     #[test]
     fn the_largest_record_keeps_who_has_been_notified() {
@@ -219,7 +186,7 @@ mod tests {
             first: time,
             last: time,
         };
-        let largest = Variants {
+        let mut largest = Variants {
             by_id: vec![variant; BY_ID_MAX],
             by_text: vec![variant; BY_TEXT_MAX],
             suspicion: Some(Suspicion {
@@ -231,10 +198,8 @@ mod tests {
                 notified: vec![u32::MAX; RECIPIENTS_MAX],
             }),
         };
-        let mut rows = Rows::new();
-        ScheduleRow::before_any_run(&Key::from_store("k".into()), Now::default()).write(&mut rows);
-        largest.write(&mut rows, Now::default());
-        let suspicion = Variants::read(&rows).suspicion.expect("a suspicion");
+        assert!(largest.fit());
+        let suspicion = largest.suspicion.expect("a suspicion");
         assert_eq!(suspicion.notified.len(), RECIPIENTS_MAX);
     }
 }

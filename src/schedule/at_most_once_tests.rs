@@ -2,8 +2,8 @@
 
 use super::fixtures::{TestKey, at, hourly, interval, key_name, now, start_of_line};
 use super::{
-    CheckIn, DeclarationNotice, DeclaredJob, Declarer, ScheduleState, ScheduledStart, SkipReason,
-    Stage, Trigger, declare,
+    CheckIn, CheckedIn, DeclarationNotice, DeclaredJob, Declarer, ScheduledStart, SkipReason,
+    Stage, Trigger,
 };
 
 const HOURLY: &str = "0 * * * *";
@@ -29,7 +29,7 @@ fn declare_line(
         at_most_once,
     };
     let declarer = Declarer::new("", "root", "web-1".into());
-    declare(&mut key.rows, &key_name(), &[job], &declarer, now(minute))
+    key.declare(&[job], &declarer, now(minute))
 }
 
 /// Lets a line without the option fail, and returns whether `--at-most-once` then stops another.
@@ -122,8 +122,8 @@ fn the_option_counts_if_the_newest_server_of_a_quorum_lacks_it() {
         waited: std::time::Duration::ZERO,
         stage: Stage::Arriving,
     };
-    let copies = [&mut lacking, &mut declared].map(|key| call.apply(&mut key.rows, now(120)));
-    let chosen = ScheduleState::choose_quorum_answer(copies.into()).expect("a copy");
+    let copies = [&mut lacking, &mut declared].map(|key| key.call(&call, now(120)));
+    let chosen = CheckedIn::choose_quorum_answer(copies.into()).expect("a copy");
     assert!(!chosen.job.is_at_most_once());
-    assert!(chosen.answer.expect("an answer").start.obeys_at_most_once());
+    assert!(chosen.start.obeys_at_most_once());
 }

@@ -6,105 +6,92 @@
 
 use std::time::Duration;
 
-use super::decision::calendar::Calendar;
 use super::decision::due::{DAY, Every, MINUTE, ScheduledStart};
-use super::decision::job::ScheduledJob;
 use super::missed::MISSED_MAX;
-use super::state::ScheduleState;
-use crate::lock::{Entry, Token};
-use crate::records::Coverage;
-use crate::records::coverage::ReplacedLine;
-use crate::records::journal::Missed;
+use crate::lock::{Entry, to_millis};
+use crate::records::coverage::{Coverage, ReplacedLine};
+use crate::records::{Calendar, Job, Missed};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The minimum time for which a replaced line is tracked. Tracking costs one write per success.
 const MIN_TRACKING_TIME: Duration = DAY.saturating_mul(60);
 
-impl ScheduleState {
-    /// Returns the updated coverage after a run, and the gap that the run ends. `last_success` is
-    /// the token in the schedule's row.
-    pub(super) fn coverage_after(
-        &self,
+impl Job {
+    /// Brings the coverage up to date with a run that has yet to be recorded. Returns the gap that the run ends.
+    pub(super) fn update_coverage(
+        &mut self,
         entry: &Entry,
         start: &ScheduledStart,
-        last_success: Token,
-    ) -> (Coverage, Option<Missed>) {
-        let mut coverage = self.coverage.clone();
+    ) -> Option<Missed> {
         // With a wrong clock, the due time cannot be compared with any other.
         if start.admission.skew != 0 {
-            return (coverage, None);
+            return None;
         }
 
-        let mut lines = coverage.replaced_lines().to_vec();
-        if !coverage.are_replaced_lines_updated_for(last_success) {
+        let mut lines = self.coverage.lines.clone();
+        if self.coverage.token != self.done.token {
             // Some successes did not update this record, and only the last is known. So assume that every
             // due time before it had a success.
             for line in &mut lines {
-                line.count_misses_until(self.job.done_or_created_at().taken_as_host_time(), |_| {
-                    true
-                });
+                line.count_misses_until(self.done.since.taken_as_host_time(), |_| true);
             }
         }
-        if let Some(replaced) = self.line_replaced_by(start) {
-            lines.push(replaced);
-        }
+        lines.extend(self.line_replaced_by(start));
 
         let mut gap = None;
-        let mut token = last_success;
+        let mut token = self.done.token;
         if entry.succeeded() {
             gap = self
                 .apply_success_to_lines(&mut lines, &self.clamp_start_to_store_clock(start, entry));
-            coverage.set_overrun(self.overrun_after(entry, start));
-            coverage.set_long_run(self.long_run_after(entry));
-            token = entry.grant.token;
-        } else if let Some(block) = coverage.maintenance()
+            self.coverage.overrun = self.overrun_after(entry, start);
+            self.coverage.long_run = self.long_run_after(entry);
+            token = entry.grant.token.0;
+        } else if let Some(block) = &mut self.coverage.maintenance
             // The block may only have delayed this run, so it must not excuse the failure.
-            && block.until > self.job.now.min(start.due_at.taken_as_store_time())
+            && block.until > self.now.min(start.due_at.taken_as_store_time())
         {
-            coverage.set_maintenance(Some(block.starting_after_failure(self.job.now)));
+            block.start_after_failure(self.now);
         }
 
-        lines.retain(|line| line.is_tracked(self.job.now));
-        coverage.set_replaced_lines(lines, token);
-        (coverage, gap)
+        lines.retain(|line| line.is_tracked(self.now));
+        self.coverage.set_lines(lines, token);
+        gap
     }
 
     /// Stops tracking the job's stored line as a replaced one. A declaration has just brought it back,
     /// so its due times in between were never due.
     pub(super) fn forget_that_line_was_replaced(&mut self) {
-        if let Some(calendar) = &self.job.calendar {
-            self.coverage
-                .remove_replaced_lines(|line| line.has_fields_of(calendar));
+        if let Some(calendar) = &self.times.calendar {
+            let mut lines = self.coverage.lines.clone();
+            lines.retain(|line| !line.has_fields_of(calendar));
+            self.coverage.set_lines(lines, self.coverage.token);
         }
     }
 
-    /// Tracks this state's line as a replaced one, because the store keeps the times of `declared`.
-    pub(super) fn track_line_as_replaced(
-        &self,
-        coverage: &mut Coverage,
-        declared: &ScheduledJob,
-        last_success: Token,
-    ) {
-        let Some(calendar) = &self.job.calendar else {
+    /// Tracks the line of `other` as a replaced one, because this job keeps its own times.
+    pub(super) fn track_as_replaced(&mut self, other: &Self) {
+        let Some(calendar) = &other.times.calendar else {
             return;
         };
-        let mut lines = coverage.replaced_lines().to_vec();
-        let is_declared =
-            declared.calendar.as_ref().map(Calendar::fields) == Some(calendar.fields());
-        if is_declared || lines.iter().any(|line| line.has_fields_of(calendar)) {
+        let mut lines = self.coverage.lines.clone();
+        let is_own = self.times.calendar.as_ref().map(Calendar::fields) == Some(calendar.fields());
+        if is_own || lines.iter().any(|line| line.has_fields_of(calendar)) {
             return;
         }
 
-        lines.push(self.replaced_line(calendar));
-        coverage.set_replaced_lines(lines, last_success);
+        lines.push(other.replaced_line(calendar));
+        self.coverage.set_lines(lines, self.done.token);
     }
 
     fn replaced_line(&self, calendar: &Calendar) -> ReplacedLine {
-        let next = self
-            .job
-            .first_open_in_current_schedule()
-            .taken_as_host_time();
-        ReplacedLine::new(&self.job.records, calendar.to_string(), self.job.now, next)
+        ReplacedLine {
+            every: calendar.to_string(),
+            grace: self.times.grace.map(to_millis),
+            offset: self.times.zone_offset,
+            since: self.now,
+            next: self.first_open_in_current_schedule().taken_as_host_time(),
+            ..ReplacedLine::default()
+        }
     }
 
     /// Moves the invocation time of an interval job back to the latest that the store's clock
@@ -113,7 +100,7 @@ impl ScheduleState {
     /// delayed.
     fn clamp_start_to_store_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
         let waited = entry.waited.unwrap_or_default();
-        let latest = (self.job.now - entry.time_since_grant() - waited).taken_as_host_time();
+        let latest = (self.now - entry.time_since_grant() - waited).taken_as_host_time();
         if start.is_interval() && start.started > latest {
             return start.rescheduled(start.every.clone(), latest);
         }
@@ -123,9 +110,9 @@ impl ScheduleState {
     /// Returns the job's stored line, if this run has a different line and the stored one is not tracked
     /// yet.
     fn line_replaced_by(&self, start: &ScheduledStart) -> Option<ReplacedLine> {
-        let calendar = self.job.calendar.as_ref()?;
+        let calendar = self.times.calendar.as_ref()?;
         let stays = start.calendar().map(Calendar::fields) == Some(calendar.fields());
-        let known = self.coverage.replaced_lines();
+        let known = &self.coverage.lines;
         if stays || known.iter().any(|line| line.has_fields_of(calendar)) {
             return None;
         }
@@ -136,9 +123,9 @@ impl ScheduleState {
         });
 
         // A line that was only declared may count from a due time that the last success has covered.
-        let records = self.job.records.due_times();
+        let records = &self.due_times;
         let was_started = records.iter().any(|record| record.stamp.at == line.next);
-        if !was_started && let Some(success) = self.job.last_success_before(start) {
+        if !was_started && let Some(success) = self.last_success_before(start) {
             line.count_misses_until(success, |_| true);
         }
         Some(line)
@@ -182,7 +169,7 @@ impl ScheduleState {
         let gap = Missed::join(line.missed, lately)?;
 
         // A repeated call to the store computes the same gap again.
-        let is_known = self.last_gap().is_some_and(|known| known.last == gap.last);
+        let is_known = self.gaps.last.is_some_and(|known| known.last == gap.last);
         if is_known { None } else { Some(gap) }
     }
 }
@@ -195,10 +182,18 @@ fn is_in_gap(start: &ScheduledStart, gap: Missed) -> bool {
     gap.last.taken_as_host_time() > earliest && gap.first.taken_as_host_time() < latest
 }
 
+impl Coverage {
+    fn set_lines(&mut self, lines: Vec<ReplacedLine>, last_success: u64) {
+        // Without lines, a success must not cost a write.
+        self.token = if lines.is_empty() { 0 } else { last_success };
+        self.lines = lines;
+    }
+}
+
 impl ReplacedLine {
     fn calendar(&self) -> Option<Calendar> {
-        let calendar = self.cron_expression().parse::<Calendar>().ok()?;
-        Some(calendar.with_default_offset(self.zone_offset(), self.next))
+        let calendar = self.every.parse::<Calendar>().ok()?;
+        Some(calendar.with_default_offset(self.offset, self.next))
     }
 
     fn has_fields_of(&self, other: &Calendar) -> bool {
@@ -247,7 +242,7 @@ impl ReplacedLine {
         };
 
         let mut start = ScheduledStart::starting_at(Every::Calendar(calendar.clone()), self.next);
-        start.policy.grace = self.grace();
+        start.policy.grace = self.grace.map(Duration::from_millis);
         for _ in 0..MISSED_MAX {
             let reach = self.max_distance_to_covering_success(&start);
             if success <= start.due_at - reach {
@@ -267,7 +262,6 @@ impl ReplacedLine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::fixtures::{TestKey, at, exited, lease, now, start_of_line};
 
     /// 4 January 1970 is a Sunday.
@@ -294,7 +288,7 @@ mod tests {
     }
 
     fn gap(key: &TestKey) -> Option<(u64, StoreTime, StoreTime)> {
-        let gap = key.state(minute(40, 0)).last_gap()?;
+        let gap = key.state(minute(40, 0)).gaps.last?;
         Some((gap.count, gap.first, gap.last))
     }
 
@@ -318,7 +312,7 @@ mod tests {
     fn a_removed_line_raises_no_alarm_and_is_forgotten() {
         let key = with_two_lines([2, 3, 10, 17]);
         assert_eq!(gap(&key), None);
-        assert!(!key.state(minute(20, 0)).job.is_overdue());
+        assert!(!key.state(minute(20, 0)).is_overdue());
         let key = with_two_lines([2].into_iter().chain((3..80).step_by(7)));
         assert_eq!(key.state(minute(80, 0)).coverage, Coverage::default());
     }
@@ -326,7 +320,7 @@ mod tests {
     #[test]
     fn a_success_that_the_record_has_not_seen_excuses_the_due_times_before_it() {
         let mut key = with_two_lines([2, 3]);
-        record_unscheduled_run_end(&mut key.rows, &exited(&lease(99, 0), 0), now(minute(6, 5)));
+        key.record_unscheduled_run_end(&exited(&lease(99, 0), 0), now(minute(6, 5)));
         run(&mut key, WEEKDAYS, minute(8, 0));
         assert_eq!(gap(&key), Some((1, at(minute(7, 0)), at(minute(7, 0)))));
     }
@@ -339,7 +333,7 @@ mod tests {
             run(&mut key, "0 2 * * *", minute(day, 0));
         }
         run(&mut key, "20 2 * * *", minute(7, 20));
-        let total = key.state(minute(8, 0)).last_gap().map(|gap| gap.total);
+        let total = key.state(minute(8, 0)).gaps.last.map(|gap| gap.total);
         assert_eq!(total, Some(2));
     }
 

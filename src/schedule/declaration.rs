@@ -3,15 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::decision::calendar::Calendar;
 use super::decision::due::{Every, ScheduledStart};
-use super::decision::job::ScheduledJob;
-use super::decision::last_success;
 use super::identity;
-use super::state::ScheduleState;
-use crate::lock::rules::{self, Rows};
-use crate::lock::{Key, Now};
-use crate::records::{Moves, Resolution, ScheduleRow};
+use crate::lock::Holder;
+use crate::records::{Calendar, Declaration, Job, OverdueEdit};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// A crontab on one host.
@@ -27,6 +22,10 @@ impl Declarer {
             crontab: crc32fast::hash(format!("{prefix}\n{crontab}").as_bytes()),
             host,
         }
+    }
+
+    fn host_checksum(&self) -> u32 {
+        crc32fast::hash(self.host.as_bytes())
     }
 }
 
@@ -80,8 +79,8 @@ impl DeclaredJob {
 
     /// Returns the new schedule and the moment from which it applies, or `None` if it is already
     /// stored.
-    fn replacement_schedule(&self, job: &ScheduledJob) -> Option<(Every, StoreTime)> {
-        match (&job.calendar, &self.every) {
+    fn replacement_schedule(&self, job: &Job) -> Option<(Every, StoreTime)> {
+        match (&job.times.calendar, &self.every) {
             (Some(stored), Every::Calendar(own)) if stored.fields() == own.fields() => {
                 let from = moment_before_open_due_time(job);
                 let calendar = self.calendar_in_new_zone(stored, job, from)?;
@@ -103,18 +102,15 @@ impl DeclaredJob {
     fn calendar_in_new_zone(
         &self,
         stored: &Calendar,
-        job: &ScheduledJob,
+        job: &Job,
         from: StoreTime,
     ) -> Option<Calendar> {
         let stored_due = stored.next_after(from);
         let is_possible = self
             .calendars()
             .any(|calendar| calendar.next_after(from) == stored_due);
-        if is_possible
-            && !job
-                .records
-                .was_declared_in_other_zones(self.zones_checksum())
-        {
+        let zones = job.times.declaration.and_then(|it| it.zones);
+        if is_possible && (zones.is_none() || zones == self.zones_checksum()) {
             return None;
         }
 
@@ -131,58 +127,14 @@ impl DeclaredJob {
 
 /// Returns a moment up to half a period before the first due time without a success. Counting from there
 /// keeps that run expected, even if an edit or a new zone moves it into the past.
-fn moment_before_open_due_time(job: &ScheduledJob) -> StoreTime {
+fn moment_before_open_due_time(job: &Job) -> StoreTime {
     let open = job.first_open_due_time();
     (open - job.period(open) / 2)
-        .max(job.done_or_created_at())
+        .max(job.done.since)
         .min(job.now)
 }
 
-/// Expects a job from its next due time on. A crontab may have several `entries` for it.
-pub(crate) fn declare(
-    rows: &mut Rows,
-    key: &Key,
-    entries: &[DeclaredJob],
-    declarer: &Declarer,
-    now: Now,
-) -> Vec<DeclarationNotice> {
-    let stored = ScheduleState::from_rows(rows, now);
-    for entry in entries {
-        declare_entry(rows, key, entry, declarer, now);
-    }
-
-    let mut has_new_times = false;
-    if let Some(stored) = stored {
-        has_new_times = entries
-            .iter()
-            .all(|entry| entry.replacement_schedule(&stored.job).is_some());
-        let lines: Vec<_> = entries
-            .iter()
-            .filter_map(|entry| entry.calendars().next())
-            .map(Calendar::line_checksum)
-            .collect();
-        let mut moves = Moves::read(rows);
-        if let Some(run) = stored.job.records.at_most_once_runs().last()
-            && run.host == identity::short_host(&declarer.host)
-            && !lines.contains(&run.stamp.line)
-        {
-            moves.note_updated_host(run.stamp.at);
-        }
-        moves.declare(lines, recent_lines(&stored.job), now.store_time());
-        moves.write(rows, now);
-    }
-
-    match ScheduleState::from_rows(rows, now) {
-        Some(state) if state.job.is_at_most_once() => notices(&state.job, entries, has_new_times),
-        _ => Vec::new(),
-    }
-}
-
-fn notices(
-    job: &ScheduledJob,
-    entries: &[DeclaredJob],
-    has_new_times: bool,
-) -> Vec<DeclarationNotice> {
+fn notices(job: &Job, entries: &[DeclaredJob], has_new_times: bool) -> Vec<DeclarationNotice> {
     let mut notices = Vec::new();
     if entries
         .iter()
@@ -198,11 +150,10 @@ fn notices(
 }
 
 /// Returns the latest due time for which the job is known to have started.
-fn last_started_due_time(job: &ScheduledJob) -> Option<HostTime> {
-    let records = &job.records;
-    let last_run = records.last_run().filter(|run| run.had_job);
-    let begun = records.at_most_once_runs().iter().map(|run| run.stamp.at);
-    let succeeded = records.due_times_of_last_success().into_iter().flatten();
+fn last_started_due_time(job: &Job) -> Option<HostTime> {
+    let last_run = job.last_run().filter(|run| run.had_job);
+    let begun = job.runs.at_most_once.iter().map(|run| run.stamp.at);
+    let succeeded = job.due_times_of_last_success().into_iter().flatten();
     begun
         .chain(succeeded)
         .chain(last_run.map(|run| run.due))
@@ -210,7 +161,7 @@ fn last_started_due_time(job: &ScheduledJob) -> Option<HostTime> {
 }
 
 /// After a rollback, the next due time may share a run that has already taken place.
-fn next_due_time_with_own_run(job: &ScheduledJob) -> HostTime {
+fn next_due_time_with_own_run(job: &Job) -> HostTime {
     let due = job.next_future_due_time().taken_as_host_time();
     let start = ScheduledStart::starting_at(job.every(), due);
     match job.shared_run(&start) {
@@ -221,95 +172,133 @@ fn next_due_time_with_own_run(job: &ScheduledJob) -> HostTime {
 
 /// Returns the checksums of the stored time fields, and of those with which the job was last started.
 /// The stored ones are already the new ones if a host has run the job before the declaration.
-fn recent_lines(job: &ScheduledJob) -> Vec<u32> {
-    let stamps = job.records.due_times().iter().map(|record| record.stamp);
+fn recent_lines(job: &Job) -> Vec<u32> {
+    let stamps = job.due_times.iter().map(|record| record.stamp);
     stamps
         .filter(|stamp| !stamp.is_interval_based())
         .map(|stamp| stamp.line)
-        .chain(job.calendar.as_ref().map(Calendar::line_checksum))
+        .chain(job.times.calendar.as_ref().map(Calendar::line_checksum))
         .collect()
 }
 
-fn declare_entry(rows: &mut Rows, key: &Key, job: &DeclaredJob, declarer: &Declarer, now: Now) {
-    let declared_at = now.store_time().taken_as_host_time();
-    let stored_row = ScheduleRow::read(rows);
-    let is_known = stored_row.is_some();
-    let mut row = stored_row.unwrap_or_else(|| {
-        let start = ScheduledStart::starting_at(job.every.clone(), declared_at);
-        last_success::new_schedule_row(key, &start, now)
-    });
-    let stored =
-        ScheduleState::from_records(&row, rows, now).with_holders(&rules::holders(rows, now));
-    let mut records = stored.job.records.clone();
-
-    let new_times = if is_known {
-        job.replacement_schedule(&stored.job)
-    } else {
-        Some((job.every.clone(), now.store_time()))
-    };
-    let has_new_times = new_times.is_some();
-    let is_edit = is_known && (has_new_times || records.grace() != job.grace);
-
-    let mut since = None;
-    if let Some((every, from)) = new_times {
-        let start = ScheduledStart::starting_at(every, declared_at);
-        // A job that is overdue stays so.
-        match stored.job.open_gap() {
-            Some(missed) if is_known => records.note_overdue_edit(now.store_time(), missed),
-            _ => since = Some(from),
+impl Job {
+    /// Expects a job from its next due time on. A crontab may have several `entries` for it.
+    pub(crate) fn declare(
+        &mut self,
+        holders: &[Holder],
+        entries: &[DeclaredJob],
+        declarer: &Declarer,
+    ) -> Vec<DeclarationNotice> {
+        let is_new = |entry: &DeclaredJob| entry.replacement_schedule(self).is_some();
+        let has_new_times = self.is_known && entries.iter().all(is_new);
+        if self.is_known {
+            self.note_moves(entries, declarer);
         }
-        Resolution::forget_interval(&row, rows, now);
-        row.set_times(start.period(), start.cron_expression());
-        row.write(rows);
-        records.adopt_grace_and_offset(&start);
+
+        for entry in entries {
+            self.note_holders(holders);
+            self.declare_entry(entry, declarer);
+        }
+
+        if !self.is_at_most_once() {
+            return Vec::new();
+        }
+        notices(self, entries, has_new_times)
     }
 
-    records.declare(
-        declarer.crontab,
-        &declarer.host,
-        job.zones_checksum(),
-        since,
-    );
-    // The journal has little room, and usually knows the command from the last run.
-    let last_command = records.last_run().map(|run| run.job.id);
-    if job.command != last_command {
-        records.set_declared_command(job.command);
-    }
-    if is_edit {
-        records.record_schedule_edit(now.store_time());
-    }
-    if job.at_most_once && job.has_calendar() {
-        records.store_at_most_once();
-    }
-    records.set_grace(job.grace);
-    records.set_wait_limit(job.latest_start);
-    records.write_changes(&stored.job.records, rows, now);
+    fn note_moves(&mut self, entries: &[DeclaredJob], declarer: &Declarer) {
+        let lines: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| entry.calendars().next())
+            .map(Calendar::line_checksum)
+            .collect();
+        if let Some(run) = self.runs.at_most_once.last()
+            && run.host == identity::short_host(&declarer.host)
+            && !lines.contains(&run.stamp.line)
+        {
+            self.times.moves.updated = Some(run.stamp.at);
+        }
 
-    if let Some(mut declared) = ScheduleState::from_rows(rows, now) {
+        let known = recent_lines(self);
+        self.times.moves.declare(lines, known, self.now);
+    }
+
+    fn declare_entry(&mut self, entry: &DeclaredJob, declarer: &Declarer) {
+        let before = self.clone();
+        let new_times = if self.is_known {
+            entry.replacement_schedule(self)
+        } else {
+            Some((entry.every.clone(), self.now))
+        };
+        let has_new_times = new_times.is_some();
+
+        self.apply_step(|job| job.record_declaration(entry, declarer, new_times));
         if has_new_times {
-            declared.forget_that_line_was_replaced();
+            self.forget_that_line_was_replaced();
         }
-        declared.extend_maintenance_after_zone_change(&stored);
-        declared.coverage.write(rows, now);
+        self.extend_maintenance_after_zone_change(&before);
     }
-}
 
-impl ScheduleState {
-    /// Returns the checksum of the crontab that declared the job last.
-    pub(crate) fn declaring_crontab(&self) -> Option<u32> {
-        self.job.records.declaring_crontab()
+    /// `new_times` has the moment from which they apply.
+    fn record_declaration(
+        &mut self,
+        entry: &DeclaredJob,
+        declarer: &Declarer,
+        new_times: Option<(Every, StoreTime)>,
+    ) {
+        let is_only_host =
+            self.times.declaring_crontab().is_none() || self.is_declared_only_by(declarer);
+        let last_command = self.last_run().map(|run| run.job.id);
+        let mut declaration = Declaration {
+            crontab: declarer.crontab,
+            host: is_only_host.then(|| declarer.host_checksum()),
+            zones: entry.zones_checksum(),
+            // There is little room, and the last run usually shows the command.
+            command: entry.command.filter(|id| Some(*id) != last_command),
+            ..self.times.declaration.unwrap_or_default()
+        };
+        if self.is_known && (new_times.is_some() || self.times.grace != entry.grace) {
+            declaration.edited = Some(self.now);
+        }
+
+        if let Some((every, from)) = new_times {
+            // A job that is overdue stays so.
+            if self.is_known
+                && let Some(missed) = self.open_gap()
+            {
+                let at = self.now;
+                self.times.last_overdue_edit = Some(OverdueEdit { at, missed });
+            } else {
+                declaration.since = Some(from);
+            }
+
+            let start = ScheduledStart::starting_at(every, self.now.taken_as_host_time());
+            self.adopt_times(&start);
+            self.adopt_grace_and_offset(&start);
+        }
+
+        self.is_known = true;
+        self.times.declaration = Some(declaration);
+        self.times.grace = entry.grace;
+        self.options.wait = entry.latest_start;
+        self.options.at_most_once |= entry.at_most_once && entry.has_calendar();
+    }
+
+    fn is_declared_only_by(&self, declarer: &Declarer) -> bool {
+        let host = self.times.declaration.and_then(|it| it.host);
+        host == Some(declarer.host_checksum())
     }
 
     /// Returns whether the declarer's host is the only one known to have declared or started the
     /// job.
     pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
-        let job = &self.job;
         let short_name = identity::short_host(&declarer.host);
-        let due_times = job.records.due_times();
-
-        job.records.is_declared_only_by(&declarer.host)
-            && job.last_host().is_none_or(|host| host == declarer.host)
-            && due_times.iter().all(|record| record.host == short_name)
+        self.is_declared_only_by(declarer)
+            && self.last_host().is_none_or(|host| host == declarer.host)
+            && self
+                .due_times
+                .iter()
+                .all(|record| record.host == short_name)
     }
 }
 
@@ -339,14 +328,7 @@ mod tests {
     }
 
     fn declare_job(key: &mut TestKey, host: &str, job: &DeclaredJob, minute: u32) {
-        let name = fixtures::key_name();
-        declare(
-            &mut key.rows,
-            &name,
-            std::slice::from_ref(job),
-            &crontab_on(host),
-            now(minute),
-        );
+        key.declare(std::slice::from_ref(job), &crontab_on(host), now(minute));
     }
 
     fn declare_on(key: &mut TestKey, host: &str, calendar: &str, minute: u32) {
@@ -357,16 +339,16 @@ mod tests {
     fn a_declared_job_is_overdue_if_its_first_due_time_passes() {
         let mut key = TestKey::default();
         declare_on(&mut key, "web-1", HOURLY, 70);
-        assert_eq!(key.state(70).job.first_open_due_time(), at(120));
-        assert!(!key.state(135).job.is_overdue());
-        assert!(key.state(136).job.is_overdue());
+        assert_eq!(key.state(70).first_open_due_time(), at(120));
+        assert!(!key.state(135).is_overdue());
+        assert!(key.state(136).is_overdue());
     }
 
     #[test]
     fn a_new_zone_begins_when_it_is_declared() {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "web-1", IN_INDIA, 110);
-        assert_eq!(key.state(110).job.first_open_due_time(), at(150));
+        assert_eq!(key.state(110).first_open_due_time(), at(150));
     }
 
     #[test]
@@ -375,9 +357,9 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         for minute in [115, 125, 130] {
             declare_on(&mut key, "web-1", IN_CHATHAM, minute);
-            assert_eq!(key.state(minute).job.first_open_due_time(), at(135));
+            assert_eq!(key.state(minute).first_open_due_time(), at(135));
             declare_on(&mut key, "web-1", HOURLY, minute);
-            assert_eq!(key.state(minute).job.first_open_due_time(), at(135));
+            assert_eq!(key.state(minute).first_open_due_time(), at(135));
         }
     }
 
@@ -389,14 +371,14 @@ mod tests {
             .in_other_zones
             .push(IN_INDIA.parse().expect("a calendar"));
         declare_job(&mut key, "web-1", &in_either, 100);
-        assert_eq!(key.state(100).job.first_open_due_time(), at(120));
+        assert_eq!(key.state(100).first_open_due_time(), at(120));
         let before = key.rows.clone();
         declare_job(&mut key, "web-1", &in_either, 110);
         assert_eq!(key.rows, before);
 
         declare_on(&mut key, "web-1", HOURLY, 111);
         declare_job(&mut key, "web-1", &in_either, 112);
-        assert_eq!(key.state(112).job.first_open_due_time(), at(150));
+        assert_eq!(key.state(112).first_open_due_time(), at(150));
     }
 
     #[test]
@@ -405,8 +387,8 @@ mod tests {
         let mut patient = job(HOURLY);
         patient.grace = Some(Duration::from_secs(1800));
         declare_job(&mut key, "web-1", &patient, 70);
-        assert!(!key.state(150).job.is_overdue());
-        assert!(key.state(151).job.is_overdue());
+        assert!(!key.state(150).is_overdue());
+        assert!(key.state(151).is_overdue());
     }
 
     #[test]
@@ -414,8 +396,8 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 110);
-        assert_eq!(key.state(110).job.first_open_due_time(), at(150));
-        assert_eq!(key.state(110).job.last_host(), Some("web-1"));
+        assert_eq!(key.state(110).first_open_due_time(), at(150));
+        assert_eq!(key.state(110).last_host(), Some("web-1"));
     }
 
     #[test]
@@ -425,7 +407,7 @@ mod tests {
             let mut key = TestKey::with_successes(&[60]);
             declare_on(&mut key, "web-1", "CRON_TZ=UTC 50 * * * *", minute);
             key.check_out(&fixtures::lease(2, 28), 0, &hourly(120), 148);
-            assert_eq!(key.state(148).job.first_open_due_time(), at(170));
+            assert_eq!(key.state(148).first_open_due_time(), at(170));
         }
     }
 
@@ -436,7 +418,7 @@ mod tests {
         patient.grace = Some(Duration::from_secs(1800));
         declare_job(&mut key, "web-1", &patient, 125);
         key.check_out(&fixtures::lease(2, 10), 0, &hourly(120), 130);
-        assert!(!key.state(210).job.is_overdue());
+        assert!(!key.state(210).is_overdue());
     }
 
     #[test]
@@ -449,8 +431,8 @@ mod tests {
         key.run(&hourly(120), 1);
         declare_job(&mut key, "web-1", &patient(HOURLY), 121);
         declare_job(&mut key, "web-1", &patient("CRON_TZ=UTC 20 * * * *"), 162);
-        assert!(!key.state(260).job.is_overdue());
-        assert!(key.state(261).job.is_overdue());
+        assert!(!key.state(260).is_overdue());
+        assert!(key.state(261).is_overdue());
     }
 
     #[test]
@@ -458,15 +440,15 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 200);
-        assert!(key.state(200).job.is_overdue());
+        assert!(key.state(200).is_overdue());
     }
 
     #[test]
     fn a_job_that_is_overdue_stays_so_with_rarer_times() {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "web-1", "CRON_TZ=UTC 0 12 * * *", 140);
-        assert!(key.state(140).job.is_overdue());
-        assert_eq!(key.state(140).job.next_future_due_time(), at(720));
+        assert!(key.state(140).is_overdue());
+        assert_eq!(key.state(140).next_future_due_time(), at(720));
     }
 
     #[test]
@@ -477,11 +459,11 @@ mod tests {
             key.run(&hourly(120), 1);
             if is_declared {
                 declare_on(&mut key, "web-1", &format!("CRON_TZ=UTC {OFTEN}"), 162);
-                assert!(!key.state(166).job.was_due_after(at(121)));
-                assert!(key.state(167).job.was_due_after(at(121)));
+                assert!(!key.state(166).was_due_after(at(121)));
+                assert!(key.state(167).was_due_after(at(121)));
             }
             key.run(&fixtures::start_of_line("web-1", OFTEN, success), 0);
-            let gap = key.state(success).last_gap().expect("a gap");
+            let gap = key.state(success).gaps.last.expect("a gap");
             (gap.count, gap.first, gap.last)
         };
         assert_eq!(missed(true, 165), (1, at(120), at(120)));
@@ -493,20 +475,20 @@ mod tests {
     fn a_new_interval_counts_after_a_resolution() {
         let mut key = TestKey::default();
         key.run(&fixtures::interval(60), 1);
-        crate::schedule::resolve(&mut key.rows, "ann", "done", now(65)).expect("no run");
+        key.resolve("ann", "done", now(65)).expect("no run");
         let rare = DeclaredJob {
             every: Every::Interval(Duration::from_secs(600 * 60)),
             ..job(HOURLY)
         };
         declare_job(&mut key, "web-1", &rare, 70);
-        assert_eq!(key.state(70).job.first_open_due_time(), at(670));
+        assert_eq!(key.state(70).first_open_due_time(), at(670));
     }
 
     #[test]
     fn a_declaration_from_a_zone_that_is_due_sooner_moves_nothing() {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "runner", IN_INDIA, 70);
-        assert_eq!(key.state(70).job.first_open_due_time(), at(120));
+        assert_eq!(key.state(70).first_open_due_time(), at(120));
     }
 
     #[test]
@@ -517,7 +499,7 @@ mod tests {
             ..job(IN_INDIA)
         };
         declare_job(&mut key, "runner", &named, 70);
-        assert_eq!(key.state(70).job.first_open_due_time(), at(90));
+        assert_eq!(key.state(70).first_open_due_time(), at(90));
     }
 
     #[test]
@@ -528,16 +510,15 @@ mod tests {
             let mut key = TestKey::default();
             key.check_out(&fixtures::lease(1, 0), 0, &hourly(60), ended_at);
             let (length, who) = (Some(Duration::from_secs(6000)), Claimant::default());
-            let name = fixtures::key_name();
             rules::block(
                 &mut key.rows,
-                &name,
+                &fixtures::key_name(),
                 length,
                 &who,
                 Token(9),
                 now(blocked_at),
             );
-            crate::schedule::note_block(&mut key.rows, now(blocked_at));
+            key.note_block(now(blocked_at));
             declare_on(&mut key, "web-1", AT_HALF_PAST, 160);
             key.state(160).end_of_excusing_maintenance().is_some()
         };
@@ -568,6 +549,6 @@ mod tests {
         declare_on(&mut key, "web-1", &format!("CRON_TZ=UTC {MOVED}"), 144);
         key.run(&hourly(150), 0);
         key.run(&fixtures::start_of_line("web-1", MOVED, 200), 0);
-        assert_eq!(key.state(201).last_gap(), None);
+        assert_eq!(key.state(201).gaps.last, None);
     }
 }

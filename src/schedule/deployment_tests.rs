@@ -4,12 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::fixtures::{self, TestKey, at, lease, now, start_of_line};
-use super::{
-    Calendar, DeclaredJob, Declarer, Every, ScheduledStart, SkipReason, Stage, Trigger, declare,
-    resolve,
-};
+use super::{Calendar, DeclaredJob, Declarer, Every, ScheduledStart, SkipReason, Stage, Trigger};
 use crate::lock::Token;
-use crate::records::{JobEndCause, JobRecords};
+use crate::records::JobEndCause;
 use crate::system::moment::StoreTime;
 
 const HOUR: u32 = 60;
@@ -54,17 +51,18 @@ impl Job {
             latest_start: None,
             at_most_once: false,
         };
-        let (name, declarer) = (
-            fixtures::key_name(),
-            Declarer::new("", "root", "web-1".into()),
-        );
-        declare(&mut self.key.rows, &name, &[job], &declarer, now(minute));
+        let declarer = Declarer::new("", "root", "web-1".into());
+        self.key.declare(&[job], &declarer, now(minute));
     }
 
     /// Returns the invocation with all that the store has added, unless it need not run the job.
     fn begin(&mut self, start: &ScheduledStart, minute: u32) -> Option<ScheduledStart> {
         if self.follows_every_run {
-            JobRecords::update(&mut self.key.rows, now(minute), JobRecords::forget_edit);
+            self.key.change(now(minute), |job| {
+                if let Some(declaration) = &mut job.times.declaration {
+                    declaration.edited = None;
+                }
+            });
         }
 
         let start = self.key.arrive(start).start;
@@ -100,7 +98,7 @@ impl Job {
             if calendar.last_at_or_before(moment) == moment {
                 self.run_by_cron(fields, minute);
             }
-            if self.key.state(minute).job.is_overdue() {
+            if self.key.state(minute).is_overdue() {
                 pages.insert(minute);
             }
         }
@@ -109,12 +107,12 @@ impl Job {
 
     /// As `status --check` judges it.
     fn is_critical(&self, minute: u32) -> bool {
-        let job = self.key.state(minute).job;
+        let job = self.key.state(minute);
         job.is_overdue() || job.is_overdue_by_replaced_times()
     }
 
     fn next_due(&self, minute: u32) -> StoreTime {
-        self.key.state(minute).job.first_open_due_time()
+        self.key.state(minute).first_open_due_time()
     }
 }
 
@@ -194,18 +192,18 @@ fn false_pages(
         }
         Rollback::Undeclared => old,
     };
-    assert!(job.key.state(next + PAGED_WITHIN).job.is_overdue());
+    assert!(job.key.state(next + PAGED_WITHIN).is_overdue());
 
     let end = next + 2 * DAY;
     let pages = job.follow(in_force, next, end);
     if pages.is_empty() {
         assert_eq!(
-            job.key.state(end).last_gap(),
+            job.key.state(end).gaps.last,
             None,
             "{straggler:?}, {rollback:?}"
         );
     }
-    assert!(job.key.state(end + PAGED_WITHIN).job.is_overdue());
+    assert!(job.key.state(end + PAGED_WITHIN).is_overdue());
     pages
 }
 
@@ -384,7 +382,7 @@ fn a_failed_trial_of_times_that_were_just_declared_is_not_critical() {
         trial.trigger = Trigger::Forced;
         job.run(&trial, 3, minute);
 
-        assert!(job.key.state(minute).job.failed_at().is_some());
+        assert!(job.key.state(minute).failed_at().is_some());
         assert!(!job.is_critical(DAY + 20 * HOUR), "{is_new_job}");
     }
 }
@@ -402,7 +400,9 @@ fn a_straggler_that_is_stopped_and_resolved_is_not_started_again() {
         JobEndCause::Interrupted,
         |mut job, (old, in_force), due, cell| {
             let minute = due + 2 * STEP;
-            resolve(&mut job.key.rows, "ann", "not tonight", now(minute)).expect("no run");
+            job.key
+                .resolve("ann", "not tonight", now(minute))
+                .expect("no run");
 
             let waiting = start_of_line("web-2", old, due);
             let answer = job
@@ -413,16 +413,13 @@ fn a_straggler_that_is_stopped_and_resolved_is_not_started_again() {
                 "{cell}"
             );
             assert!(
-                !job.key
-                    .state(due + 2 * HOUR)
-                    .job
-                    .is_overdue_by_replaced_times(),
+                !job.key.state(due + 2 * HOUR).is_overdue_by_replaced_times(),
                 "{cell}"
             );
 
             job.follow(in_force, minute, minute + DAY);
             assert!(
-                job.key.state(minute + DAY).job.done_or_created_at() > at(minute),
+                job.key.state(minute + DAY).done.since > at(minute),
                 "{cell}"
             );
         },
@@ -482,7 +479,7 @@ fn the_times_of_a_new_entry_apply_although_an_old_image_has_declared_last() {
         job.follow(AT_THREE, 2 * HOUR + 40, 3 * DAY),
         BTreeSet::new()
     );
-    assert!(job.key.state(3 * DAY + 4 * HOUR + 1).job.is_overdue());
+    assert!(job.key.state(3 * DAY + 4 * HOUR + 1).is_overdue());
 }
 
 #[test]
@@ -495,7 +492,7 @@ fn the_times_of_the_old_entry_apply_after_a_canary_was_aborted() {
         job.follow(AT_TWO, DAY + HOUR + 35, 3 * DAY),
         BTreeSet::new()
     );
-    assert!(job.key.state(3 * DAY + 3 * HOUR + 1).job.is_overdue());
+    assert!(job.key.state(3 * DAY + 3 * HOUR + 1).is_overdue());
 }
 
 #[test]
@@ -531,8 +528,8 @@ fn a_straggler_that_fails_is_a_failed_run_of_the_job() {
     job.run(&fixtures::hourly(10 * HOUR), 3, 10 * HOUR);
 
     let state = job.key.state(10 * HOUR + 1);
-    assert_eq!(state.job.failed_at(), Some(at(10 * HOUR)));
-    assert_eq!(state.job.first_open_due_time(), at(DAY + 3 * HOUR));
+    assert_eq!(state.failed_at(), Some(at(10 * HOUR)));
+    assert_eq!(state.first_open_due_time(), at(DAY + 3 * HOUR));
 }
 
 #[test]
@@ -545,7 +542,7 @@ fn a_failure_that_its_own_grace_allows_for_is_not_judged_by_the_declared_times()
     let mut straggler = fixtures::hourly(10 * HOUR);
     straggler.policy.grace = grace;
     job.run(&straggler, 3, 10 * HOUR);
-    assert!(job.key.state(10 * HOUR + 5).job.may_recover_within_grace());
+    assert!(job.key.state(10 * HOUR + 5).may_recover_within_grace());
 }
 
 #[test]
@@ -556,7 +553,7 @@ fn runs_that_are_lost_after_an_aborted_canary_are_reported_by_the_next_one() {
     job.run_by_cron(HOURLY, 10 * HOUR);
 
     job.run_by_cron(HOURLY, 15 * HOUR);
-    let gap = job.key.state(15 * HOUR).last_gap().expect("a gap");
+    let gap = job.key.state(15 * HOUR).gaps.last.expect("a gap");
     assert_eq!((gap.first, gap.count), (at(11 * HOUR), 4));
 }
 
@@ -569,7 +566,7 @@ fn a_run_from_the_old_crontab_keeps_a_longer_declared_grace_but_not_a_shorter_on
         job.declare_with_grace(HOURLY, Some(minutes(declared)), HOUR + 50);
         job.run_by_cron(HOURLY, 2 * HOUR);
 
-        let grace = job.key.state(2 * HOUR).job.records.grace();
+        let grace = job.key.state(2 * HOUR).times.grace;
         assert_eq!(grace, kept.map(minutes));
     }
 }
@@ -599,7 +596,7 @@ fn a_declared_return_to_earlier_times_invents_no_missed_runs() {
 
     job.declare(OFTEN, 2 * DAY + 12 * HOUR + 32);
     job.run_by_cron(OFTEN, 2 * DAY + 14 * HOUR + 10);
-    assert_eq!(job.key.state(2 * DAY + 15 * HOUR).last_gap(), None);
+    assert_eq!(job.key.state(2 * DAY + 15 * HOUR).gaps.last, None);
 }
 
 #[test]
@@ -616,7 +613,7 @@ fn only_a_declaration_that_changes_the_times_forgets_a_line_that_alternates() {
 
         job.declare(declared, 5 * DAY + 2 * HOUR + 20);
         job.run_by_cron(LATER, 5 * DAY + 2 * HOUR + 45);
-        let gap = job.key.state(5 * DAY + 3 * HOUR).last_gap();
+        let gap = job.key.state(5 * DAY + 3 * HOUR).gaps.last;
         assert_eq!(gap.map(|gap| gap.count), missed, "{declared}");
     }
 }

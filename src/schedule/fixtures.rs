@@ -4,16 +4,15 @@
 use std::time::Duration;
 
 use super::decision::due::{HOUR, MINUTE};
-use super::decision::job::ScheduledJob;
 use super::{
-    CheckIn, CheckedIn, Every, Mismatch, ScheduleState, ScheduledStart, Stage, Warning,
-    record_run_end,
+    CheckIn, CheckedIn, DeclarationNotice, DeclaredJob, Declarer, Every, Mismatch, ScheduledStart,
+    Stage, Warning,
 };
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
 };
-use crate::records::{JobIdentity, Origin, ScheduleRow};
+use crate::records::{self, Job, JobIdentity, Origin, change_job};
 use crate::system::moment::{Clock, Moment, StoreTime};
 
 pub(super) fn at<C: Clock>(minute: u32) -> Moment<C> {
@@ -77,12 +76,8 @@ pub(super) fn interval(minute: u32) -> ScheduledStart {
 }
 
 /// Returns a job whose records are empty.
-pub(super) fn without_starts() -> ScheduledJob {
-    ScheduledJob::read(
-        &ScheduleRow::before_any_run(&key_name(), now(0)),
-        &Rows::new(),
-        now(0),
-    )
+pub(super) fn without_starts() -> Job {
+    Job::unknown(key_name(), at(0))
 }
 
 /// Returns the lease of a run on web-1 that has been going for some minutes.
@@ -145,8 +140,8 @@ impl TestKey {
         key
     }
 
-    pub(super) fn state(&self, minute: u32) -> ScheduleState {
-        ScheduleState::from_rows(&self.rows, now(minute)).expect("a schedule")
+    pub(super) fn state(&self, minute: u32) -> Job {
+        Job::from_rows(&self.rows, now(minute)).expect("a schedule")
     }
 
     /// Lets an invocation arrive whose host agrees with the store about the time.
@@ -182,7 +177,7 @@ impl TestKey {
             stage,
         };
         let now = store_time(start.started.taken_as_store_time() + waited);
-        *call.apply(&mut self.rows, now).answer.expect("an answer")
+        self.call(&call, now)
     }
 
     pub(super) fn check_out(
@@ -192,7 +187,7 @@ impl TestKey {
         start: &ScheduledStart,
         minute: u32,
     ) {
-        record_run_end(&mut self.rows, &exited(run, status), start, now(minute));
+        self.record_run_end(&exited(run, status), start, now(minute));
     }
 
     /// Lets an invocation arrive, get the key, and exit at once with `status`.
@@ -203,7 +198,7 @@ impl TestKey {
         let start = self.arrive(start).start;
         let decision = self.apply(&start, Stage::Granted(run.grant.token), now);
         assert_eq!(decision.skip_reason, None);
-        record_run_end(&mut self.rows, &exited(&run, status), &start, now);
+        self.record_run_end(&exited(&run, status), &start, now);
     }
 
     /// Gives the key to somebody else for one minute.
@@ -221,7 +216,53 @@ impl TestKey {
             waited: Duration::ZERO,
             stage,
         };
-        let state = call.apply(&mut self.rows, now);
-        *state.answer.expect("an answer")
+        self.call(&call, now)
+    }
+
+    pub(super) fn call(&mut self, call: &CheckIn, now: Now) -> CheckedIn {
+        change_job(&mut self.rows, &key_name(), now, |job, holders| {
+            job.check_in(call, holders)
+        })
+    }
+
+    pub(super) fn change(&mut self, now: Now, rule: impl FnOnce(&mut Job)) {
+        change_job(&mut self.rows, &key_name(), now, |job, _| rule(job));
+    }
+
+    pub(super) fn record_run_end(&mut self, entry: &Entry, start: &ScheduledStart, now: Now) {
+        self.change(now, |job| job.check_out(entry, start));
+    }
+
+    pub(super) fn record_unscheduled_run_end(&mut self, entry: &Entry, now: Now) {
+        change_job(&mut self.rows, &key_name(), now, |job, holders| {
+            job.check_out_unscheduled(entry, holders)
+        });
+    }
+
+    pub(super) fn declare(
+        &mut self,
+        entries: &[DeclaredJob],
+        declarer: &Declarer,
+        now: Now,
+    ) -> Vec<DeclarationNotice> {
+        change_job(&mut self.rows, &key_name(), now, |job, holders| {
+            job.declare(holders, entries, declarer)
+        })
+    }
+
+    pub(super) fn resolve(&mut self, by: &str, reason: &str, now: Now) -> Result<(), Box<Holder>> {
+        change_job(&mut self.rows, &key_name(), now, |job, holders| {
+            job.resolve(holders, by, reason)
+        })
+    }
+
+    pub(super) fn note_block(&mut self, now: Now) {
+        change_job(&mut self.rows, &key_name(), now, Job::note_block);
+    }
+
+    /// Takes both steps of `dblock retire`.
+    pub(super) fn retire(&mut self, now: Now) {
+        self.change(now, Job::note_retirement);
+        records::retire(&mut self.rows);
     }
 }

@@ -6,15 +6,18 @@
 
 use super::decision::due::ScheduledStart;
 use super::decision::progress::renewing_run;
-use super::state::ScheduleState;
 use crate::lock::{Holder, State, Token};
+use crate::records::Job;
+use crate::records::coverage::HangReport;
 
-impl ScheduleState {
+impl Job {
     /// Clears the record of a report once the block is gone, or the run has finished or been replaced.
     pub(super) fn forget_obsolete_report(&mut self, holders: &[Holder]) {
-        let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
-        self.coverage.forget_run_report(|run| {
-            interrupted != Some(run) && !token_still_holds_key(run, holders)
+        let interrupted = self.interrupted_run(holders).map(|run| run.token);
+        self.coverage.hang.take_if(|report| {
+            let run = Token(report.token);
+            // Another command may recur, so its report stays.
+            report.token != 0 && interrupted != Some(run) && !token_still_holds_key(run, holders)
         });
     }
 
@@ -29,7 +32,7 @@ impl ScheduleState {
             return false;
         };
 
-        let is_of_job = self.job.is_lease_of_job(run, Some(start));
+        let is_of_job = self.is_lease_of_job(run, Some(start));
         let run_of_job = is_of_job.then_some(run.grant.token);
         !self.claim_daily_report(run_of_job, start)
     }
@@ -41,21 +44,29 @@ impl ScheduleState {
         start: &ScheduledStart,
         holders: &[Holder],
     ) -> bool {
-        match self.job.interrupted_run_for(start, holders) {
+        match self.interrupted_run_for(start, holders) {
             Some(run) => self.claim_daily_report(Some(run.token), start),
             None => false,
         }
     }
 
-    /// Returns whether this invocation is the one to report `run` today, and records it if so.
+    /// Returns whether this invocation is the one to report `run` today, and records it if so. `None` stands
+    /// for any other command on the key.
     pub(super) fn claim_daily_report(
         &mut self,
         run: Option<Token>,
         start: &ScheduledStart,
     ) -> bool {
-        let has_expired = |reported| start.is_a_day_after(reported);
-        self.coverage
-            .claim_run_report(run, start.identity.id, start.started, has_expired)
+        let own = HangReport {
+            token: run.map_or(0, |token| token.0),
+            reporter: start.identity.id,
+            started: start.started,
+        };
+
+        let report = &mut self.coverage.hang;
+        report.take_if(|known| known.token != own.token || start.is_a_day_after(known.started));
+        // A repeated call finds its own invocation recorded, and gets the same answer again.
+        report.get_or_insert(own).reporter == own.reporter
     }
 }
 
@@ -99,7 +110,7 @@ mod tests {
         key.arrive(&hourly(3600));
         assert_eq!(
             key.state(3600).coverage,
-            crate::records::Coverage::default()
+            crate::records::coverage::Coverage::default()
         );
     }
 

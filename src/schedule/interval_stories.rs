@@ -13,7 +13,7 @@ use jiff::civil::date;
 
 use super::decision::due::{DAY, HOUR, MINUTE};
 use super::fixtures::{TestKey, at, exited, lease, store_time};
-use super::{Every, ScheduledStart, Stage, Trigger, record_run_end};
+use super::{Every, ScheduledStart, Stage, Trigger};
 use crate::lock::Token;
 
 /// The faults of the 480 stories with each disturbance: lost runs, extra runs and false pages.
@@ -257,7 +257,7 @@ impl Story {
             let mut entry = exited(&lease(token, 0), start.fails.into());
             entry.held = length(start.takes);
             let end = store_time(started.taken_as_store_time() + waited + entry.held);
-            record_run_end(&mut key.rows, &entry, &answer.start, end);
+            key.record_run_end(&entry, &answer.start, end);
             true
         })
     }

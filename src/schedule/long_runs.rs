@@ -4,26 +4,20 @@ use std::time::Duration;
 
 use super::decision::due::{DAY, HOUR, MINUTE, ScheduledStart, distance};
 use super::missed::MISSED_MAX;
-use super::state::ScheduleState;
 use crate::lock::{Entry, to_millis};
+use crate::records::Job;
 use crate::records::coverage::{LongRun, Overrun};
 use crate::system::moment::StoreTime;
 
-/// A long run is remembered for over a week, because workloads often follow a weekly cycle, and for
-/// at least as many periods as a diagnosis reads runs from the history.
-pub(crate) const LONG_RUN_REMEMBERED: Duration = DAY.saturating_mul(8);
-const PERIODS_REMEMBERED: u32 = 20;
-
-impl ScheduleState {
+impl Job {
     /// Returns the due times that long runs have covered.
     pub(crate) fn overrun(&self) -> Option<Overrun> {
-        self.coverage.overrun().filter(|overrun| overrun.count > 0)
+        self.coverage.overrun.filter(|overrun| overrun.count > 0)
     }
 
     /// Returns a due time that was skipped because of an unexpectedly long run. `is_idle` says that no
     /// host holds the key or waits for it.
     pub(crate) fn skipped_due_time(&self, is_idle: bool) -> Option<StoreTime> {
-        let job = &self.job;
         let overrun = self.overrun()?;
         let due = overrun.skipped?.taken_as_store_time();
         // Only the last due time during the long run may still get a run of its own. If an hourly job
@@ -34,27 +28,12 @@ impl ScheduleState {
         }
 
         let have_hosts_given_up =
-            is_idle && job.now > job.end_of_wait(due) && job.is_past_grace(due, job.now);
-        let is_over = have_hosts_given_up || job.now >= job.next_due(due);
-        let has_begun = job
-            .records
+            is_idle && self.now > self.end_of_wait(due) && self.is_past_grace(due, self.now);
+        let is_over = have_hosts_given_up || self.now >= self.next_due(due);
+        let has_begun = self
             .last_run()
-            .is_some_and(|run| distance(run.due.taken_as_store_time(), due) < job.period(due) / 2);
+            .is_some_and(|run| distance(run.due.taken_as_store_time(), due) < self.period(due) / 2);
         (is_over && !has_begun).then_some(due)
-    }
-
-    /// Returns the length of the longest recent success that the records know of.
-    pub(crate) fn longest_success(&self) -> Option<Duration> {
-        let long_run = self.long_run().map(LongRun::duration);
-        long_run.max(self.job.records.last_duration())
-    }
-
-    fn long_run(&self) -> Option<LongRun> {
-        let remembered =
-            LONG_RUN_REMEMBERED.max(self.job.interval().saturating_mul(PERIODS_REMEMBERED));
-        self.coverage
-            .long_run()
-            .filter(|run| self.job.now.since(run.ended) <= remembered)
     }
 
     /// Returns the longest recent success, including this one. The record changes only for a much
@@ -65,21 +44,18 @@ impl ScheduleState {
         let took = to_millis(success.held);
         let longest = to_millis(earlier.duration());
         let is_longer = took > longest.saturating_add(longest / 4);
-        let confirms = took >= longest / 2 && self.job.now.since(earlier.ended) >= DAY;
+        let confirms = took >= longest / 2 && self.now.since(earlier.ended) >= DAY;
 
         // A run of up to a minute never counts as too long, so it needs no record.
         if success.held <= MINUTE || !(is_longer || confirms) {
             return known;
         }
-        Some(LongRun::new(
-            success.held.max(earlier.duration()),
-            self.job.now,
-        ))
+        Some(LongRun::new(success.held.max(earlier.duration()), self.now))
     }
 
     /// Counts the due times that have passed during a successful run.
     pub(super) fn overrun_after(&self, entry: &Entry, start: &ScheduledStart) -> Option<Overrun> {
-        let mut overrun = self.coverage.overrun();
+        let mut overrun = self.coverage.overrun;
         // The last due time that a run has outlasted usually gets the next run.
         if let Some(overrun) = &mut overrun
             && let Some(open) = overrun.open.take()
@@ -89,7 +65,7 @@ impl ScheduleState {
             overrun.count = overrun.count.saturating_sub(1);
         }
 
-        let now = self.job.now.taken_as_host_time();
+        let now = self.now.taken_as_host_time();
         // Cron follows the time of day, which may have been stepped during the run. For an interval
         // job, use the store's clock, because the host's is unchecked.
         let began = match entry.waited {
@@ -115,7 +91,7 @@ impl ScheduleState {
         let is_expected = expects_overrun(start, entry, now.since(began));
         Some(Overrun {
             count: count_before.saturating_add(count),
-            ended: self.job.now,
+            ended: self.now,
             open: Some(last),
             skipped: if is_expected { None } else { Some(first) },
         })
@@ -142,7 +118,6 @@ mod tests {
     use crate::schedule::fixtures::{
         TestKey, at, exited, hourly, interval, lease, now, start_of_line,
     };
-    use crate::schedule::{record_run_end, record_unscheduled_run_end};
 
     #[test]
     fn a_long_success_is_remembered_for_eight_days_however_slowly_the_runs_get_shorter() {
@@ -169,7 +144,7 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         let mut migration = exited(&lease(2, 30), 0);
         migration.claimant.command = "migrate".into();
-        record_unscheduled_run_end(&mut key.rows, &migration, now(100));
+        key.record_unscheduled_run_end(&migration, now(100));
         assert_eq!(key.state(100).longest_success(), Some(Duration::ZERO));
     }
 
@@ -179,11 +154,11 @@ mod tests {
             let mut key = TestKey::default();
             let mut late = exited(&lease(1, 5), 0);
             late.age = 20 * MINUTE;
-            record_run_end(&mut key.rows, &late, &start(60), now(85));
-            assert_eq!(key.state(85).job.last_success(), Some(("web-1", at(65))));
+            key.record_run_end(&late, &start(60), now(85));
+            assert_eq!(key.state(85).last_success(), Some(("web-1", at(65))));
 
-            record_unscheduled_run_end(&mut key.rows, &exited(&lease(2, 1), 0), now(90));
-            assert_eq!(key.state(90).job.last_success(), Some(("web-1", at(90))));
+            key.record_unscheduled_run_end(&exited(&lease(2, 1), 0), now(90));
+            assert_eq!(key.state(90).last_success(), Some(("web-1", at(90))));
         }
     }
 
@@ -231,6 +206,6 @@ mod tests {
         assert_eq!(count(&key), Some(3));
         key.check_out(&lease(3, 1), 0, &hourly(300), 311);
         assert_eq!(count(&key), Some(2));
-        assert_eq!(key.state(400).last_gap(), None);
+        assert_eq!(key.state(400).gaps.last, None);
     }
 }

@@ -11,58 +11,46 @@
 //! placed the block, the next invocation of the job or of `dblock alert` copies it.
 
 use super::decision::due::{MINUTE, ScheduledStart, distance};
-use super::state::ScheduleState;
-use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Now, State};
-use crate::records::Service;
+use crate::lock::{Holder, State};
+use crate::records::Job;
 use crate::records::coverage::Maintenance;
 use crate::system::moment::StoreTime;
 
-/// Brings the records of a scheduled job or a service up to date with its block.
-pub(crate) fn note_block(rows: &mut Rows, now: Now) {
-    Service::note_block(rows, now);
-    if let Some(mut state) = ScheduleState::from_rows(rows, now) {
-        state.update_maintenance(&rules::holders(rows, now));
-        state.coverage.write(rows, now);
-    }
-}
-
-impl ScheduleState {
+impl Job {
     /// Stores the window as `holders`, the key's leases and blocks, now show it.
-    pub(super) fn update_maintenance(&mut self, holders: &[Holder]) {
-        self.coverage
-            .set_maintenance(self.updated_maintenance(holders));
+    pub(crate) fn note_block(&mut self, holders: &[Holder]) {
+        self.coverage.maintenance = self.updated_maintenance(holders);
     }
 
     /// Extends the window back to a due time whose first invocation came late, but within the
     /// grace, and was blocked. For example: due at 02:00, blocked from 02:05, invoked at 02:10.
     pub(super) fn extend_maintenance_to(&mut self, start: &ScheduledStart, holders: &[Holder]) {
-        let record = self.job.records.due_record(start);
+        let record = self.due_record(start);
         let is_first_start = record
             .is_some_and(|record| record.first_started_at() == start.started)
-            && self.job.records.run_for(start).is_none();
+            && self.run_for(start).is_none();
 
         // An interval job has no fixed due times, so use the one that the store expects: one
         // interval after the last run.
         let (due_at, is_on_time) = if start.is_interval() {
-            let due_at = self.job.first_open_due_time();
+            let due_at = self.first_open_due_time();
             let started = start.started.taken_as_store_time();
-            (due_at, !self.job.is_past_grace(due_at, started))
+            (due_at, !self.is_past_grace(due_at, started))
         } else {
             (start.due_at.taken_as_store_time(), start.is_on_time())
         };
 
-        let Some(mut maintenance) = self.coverage.maintenance() else {
+        let Some(mut maintenance) = self.coverage.maintenance else {
             return;
         };
         let began_after_due_time = maintenance.from >= due_at + MINUTE;
         let blocks_this_start = maintenance.from <= start.started.taken_as_store_time()
             && holders.iter().any(Holder::is_maintenance);
         let is_regular_start = is_first_start && is_on_time && !start.trigger.is_manual();
-        let has_failed_since_due = self.job.failed_at() >= Some(due_at);
+        let has_failed_since_due = self.failed_at() >= Some(due_at);
         if began_after_due_time && blocks_this_start && is_regular_start && !has_failed_since_due {
             maintenance.from = due_at;
-            self.coverage.set_maintenance(Some(maintenance));
+            self.coverage.maintenance = Some(maintenance);
         }
     }
 
@@ -70,53 +58,56 @@ impl ScheduleState {
     /// Cron still used the times from `before` the change, so this extends the window to keep that
     /// due time excused.
     pub(super) fn extend_maintenance_after_zone_change(&mut self, before: &Self) {
-        let old = before.job.first_open_due_time();
-        let new = self.job.first_open_due_time();
-        if let Some(mut maintenance) = self.coverage.maintenance()
+        let old = before.first_open_due_time();
+        let new = self.first_open_due_time();
+        if let Some(mut maintenance) = self.coverage.maintenance
             && before.is_covered_by_maintenance(old, old)
             && !self.is_covered_by_maintenance(new, new)
         {
             maintenance.from = maintenance.from.min(new);
-            self.coverage.set_maintenance(Some(maintenance));
+            self.coverage.maintenance = Some(maintenance);
         }
     }
 
     /// Returns the stored window, brought up to date with the block among `holders`, if there is
     /// one.
     fn updated_maintenance(&self, holders: &[Holder]) -> Option<Maintenance> {
-        let known = self.coverage.maintenance();
+        let known = self.coverage.maintenance;
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
             // The block may have been removed early.
             let mut known = known?;
-            known.until = known.until.min(self.job.now);
+            known.until = known.until.min(self.now);
             return Some(known);
         };
 
-        let until = self.job.now + block.remaining;
-        let is_same_block = known.is_some_and(|known| {
-            known.until > self.job.now && distance(known.until, until) < MINUTE
-        });
+        let until = self.now + block.remaining;
+        let is_same_block = known
+            .is_some_and(|known| known.until > self.now && distance(known.until, until) < MINUTE);
         if is_same_block {
             return known;
         }
 
         // Two blocks are one window unless the job was due between them.
-        let began = self.job.now - block.held;
+        let began = self.now - block.held;
         let from = match known {
-            Some(known) if self.job.next_due(known.until) >= began => known.from.min(began),
+            Some(known) if self.next_due(known.until) >= began => known.from.min(began),
             _ => began,
         };
 
-        let maintenance = Maintenance::new(from, until);
-        match self.job.failed_at() {
-            Some(failed_at) => Some(maintenance.starting_after_failure(failed_at)),
-            None => Some(maintenance),
+        let mut maintenance = Maintenance {
+            from,
+            until,
+            reporter: None,
+        };
+        if let Some(failed_at) = self.failed_at() {
+            maintenance.start_after_failure(failed_at);
         }
+        Some(maintenance)
     }
 
-    /// Returns whether [`note_block`] would change anything.
+    /// Returns whether [`Self::note_block`] would change anything.
     pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
-        self.updated_maintenance(holders) != self.coverage.maintenance()
+        self.updated_maintenance(holders) != self.coverage.maintenance
     }
 
     /// Returns whether another invocation has reported the block. If not, records this one as the
@@ -127,9 +118,12 @@ impl ScheduleState {
         holders: &[Holder],
     ) -> bool {
         match holders.iter().find(|row| row.state == State::Blocked) {
-            Some(block) if block.is_maintenance() => !self
-                .coverage
-                .try_become_maintenance_reporter(start.identity.id),
+            Some(block) if block.is_maintenance() => {
+                // A repeated call finds its own invocation recorded, and gets the same answer again.
+                let id = start.identity.id;
+                let window = self.coverage.maintenance.as_mut();
+                window.is_some_and(|window| *window.reporter.get_or_insert(id) != id)
+            }
             Some(block) => !self.claim_daily_report(Some(block.grant.token), start),
             None => false,
         }
@@ -139,15 +133,15 @@ impl ScheduleState {
     /// time lies in the window, and the job has had no chance to succeed since.
     pub(crate) fn end_of_excusing_maintenance(&self) -> Option<StoreTime> {
         let until = self.end_of_maintenance()?;
-        let due_at = self.job.first_open_due_time();
+        let due_at = self.first_open_due_time();
         if due_at > until || !self.is_covered_by_maintenance(due_at, due_at) {
             return None;
         }
 
         // The excuse ends with the next due time, unless the run for that is still under way.
-        let due_again = self.job.next_due(until);
-        let is_running = self.job.has_timely_run(due_again);
-        if !is_running && self.job.was_due_after(until) {
+        let due_again = self.next_due(until);
+        let is_running = self.has_timely_run(due_again);
+        if !is_running && self.was_due_after(until) {
             return None;
         }
         Some(until)
@@ -155,7 +149,7 @@ impl ScheduleState {
 
     /// Returns when the last maintenance ended, or the current time if it is still going on.
     pub(crate) fn end_of_maintenance(&self) -> Option<StoreTime> {
-        Some(self.coverage.maintenance()?.until.min(self.job.now))
+        Some(self.coverage.maintenance?.until.min(self.now))
     }
 
     /// Returns the due time that a block ending at `end` only delays: the hosts are still waiting
@@ -165,11 +159,10 @@ impl ScheduleState {
         end: StoreTime,
         is_running: bool,
     ) -> Option<StoreTime> {
-        let job = &self.job;
-        let due = job.last_open_due_time(end)?;
+        let due = self.last_open_due_time(end)?;
         let has_had_its_run =
-            job.may_serve_due_time(due, job.now) && (is_running || job.failed_at() >= Some(due));
-        if end > job.end_of_wait(due) || has_had_its_run {
+            self.may_serve_due_time(due, self.now) && (is_running || self.failed_at() >= Some(due));
+        if end > self.end_of_wait(due) || has_had_its_run {
             return None;
         }
         Some(due)
@@ -177,7 +170,7 @@ impl ScheduleState {
 
     /// Returns whether all due times from `first` to `last` lie in the window.
     pub(super) fn is_covered_by_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
-        self.coverage.maintenance().is_some_and(|maintenance| {
+        self.coverage.maintenance.is_some_and(|maintenance| {
             // Cron invokes dblock a little after the due time, so a block placed within that minute
             // still stops the run.
             first + MINUTE > maintenance.from && last <= maintenance.until
@@ -188,16 +181,15 @@ impl ScheduleState {
 impl Maintenance {
     /// Moves the beginning of the window past a failure, so that a block placed right after a
     /// failed run does not excuse that run's due time.
-    pub(super) fn starting_after_failure(mut self, failed_at: StoreTime) -> Self {
+    pub(super) fn start_after_failure(&mut self, failed_at: StoreTime) {
         self.from = self.from.max(failed_at + MINUTE);
-        self
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::{Claimant, Token};
+    use crate::lock::{Claimant, Token, rules};
     use crate::schedule::fixtures::{TestKey, at, hourly, interval, key_name, lease, now};
     use crate::schedule::{MissKind, Stage};
 
@@ -261,13 +253,13 @@ mod tests {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 8), 0, &hourly(60), 68);
         block(&mut key, 70, Some(600));
-        note_block(&mut key.rows, now(70));
+        key.note_block(now(70));
         rules::unblock(&mut key.rows, now(200));
-        note_block(&mut key.rows, now(200));
+        key.note_block(now(200));
         assert_eq!(key.state(255).end_of_excusing_maintenance(), Some(at(200)));
         let mut later = key.state(256);
         assert_eq!(later.end_of_excusing_maintenance(), None);
-        later.job.running = Some(16 * MINUTE);
+        later.progress.running = Some(16 * MINUTE);
         assert_eq!(later.end_of_excusing_maintenance(), Some(at(200)));
     }
 
@@ -280,7 +272,7 @@ mod tests {
                 fail(&mut key);
             }
             block(&mut key, 120, Some(100));
-            note_block(&mut key.rows, now(120));
+            key.note_block(now(120));
             if !fails_first {
                 fail(&mut key);
             }
@@ -309,7 +301,7 @@ mod tests {
             let mut key = TestKey::with_successes(&[60]);
             for (minute, length) in [(blocked_at, 40), (blocked_at + 30, 220 - blocked_at)] {
                 block(&mut key, minute, Some(length));
-                note_block(&mut key.rows, now(minute));
+                key.note_block(now(minute));
             }
             key.run(&hourly(success), 0);
             key.state(success).kind_of_gaps_after(StoreTime::EPOCH)
@@ -333,7 +325,7 @@ mod tests {
         let kind = |starts: &[u32]| {
             let mut key = TestKey::with_successes(&[60]);
             block(&mut key, 125, Some(40));
-            note_block(&mut key.rows, now(125));
+            key.note_block(now(125));
             for minute in starts {
                 key.arrive(&hourly(*minute));
             }
@@ -351,7 +343,7 @@ mod tests {
             let mut key = TestKey::default();
             key.run(&interval(60), 0);
             block(&mut key, blocked_at, Some(minutes));
-            note_block(&mut key.rows, now(blocked_at));
+            key.note_block(now(blocked_at));
             for minute in starts {
                 key.arrive(&interval(*minute));
             }
@@ -367,7 +359,7 @@ mod tests {
     fn a_run_that_a_block_has_delayed_is_not_excused_if_it_fails() {
         let mut key = TestKey::with_successes(&[60]);
         block(&mut key, 110, Some(15));
-        note_block(&mut key.rows, now(110));
+        key.note_block(now(110));
         key.check_out(&lease(2, 0), 3, &hourly(120), 126);
         key.check_out(&lease(3, 0), 0, &hourly(180), 180);
         assert_eq!(

@@ -4,12 +4,9 @@
 use std::iter::successors;
 use std::time::Duration;
 
-use super::decision::calendar::Calendar;
 use super::decision::due::{Every, MINUTE, ScheduledStart, default_grace};
-use super::decision::job::ScheduledJob;
-use super::state::ScheduleState;
 use crate::lock::{Holder, to_millis};
-use crate::records::journal::{DueRecord, Missed};
+use crate::records::{Calendar, Job, Missed};
 use crate::system::moment::StoreTime;
 
 /// The maximum number of cron due times counted in one gap. Each costs a calendar search.
@@ -25,44 +22,36 @@ pub(crate) enum MissKind {
     Lost,
 }
 
-impl ScheduleState {
-    /// Returns the due times that were missed before a later success.
-    pub(crate) fn last_gap(&self) -> Option<Missed> {
-        self.job.records.last_gap()
-    }
-
+impl Job {
     /// Returns the first and the last due time of each known gap, including the current one.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = (StoreTime, StoreTime)> {
-        let job = &self.job;
-        let current = job
+        let current = self
             .is_overdue()
-            .then(|| (job.first_open_due_time(), job.now));
-        job.records.gaps().chain(current)
+            .then(|| (self.first_open_due_time(), self.now));
+        self.gaps.spans().chain(current)
     }
 
     /// Returns whether the store has lost the success that ended `at`, as after a restore. Either the
     /// last recorded success is older, or `at` lies in a gap after the due time `known`.
     pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
-        let job = &self.job;
-
         // `dblock resolve` does not cover a due time that is within its grace. The lost success may
         // have been for that due time.
-        let resolution = job.records.resolution.as_ref();
+        let resolution = self.done.resolution.as_ref();
         // A host with a fast clock may have finished before that due time.
-        let by_fast_clock = at + default_grace(job.period(job.first_open_due_time()));
+        let by_fast_clock = at + default_grace(self.period(self.first_open_due_time()));
         if resolution.is_some_and(|resolution| resolution.at >= at)
-            && !job.may_serve_due_time(job.first_open_due_time(), by_fast_clock)
+            && !self.may_serve_due_time(self.first_open_due_time(), by_fast_clock)
         {
             return false;
         }
 
         // The schedule was created again after the success, as after `retire`.
-        if !job.records.has_success_or_resolution() && job.done_or_created_at() > at {
+        if !self.has_success_or_resolution() && self.done.since > at {
             return false;
         }
 
         // The servers of a quorum each have their own clock.
-        let records_end_earlier = job
+        let records_end_earlier = self
             .last_success()
             .is_none_or(|(_, last)| last + MINUTE < at);
         if records_end_earlier {
@@ -70,14 +59,14 @@ impl ScheduleState {
         }
 
         // The gap of one line may span the successes of another.
-        job.records
-            .gaps()
-            .any(|(first, last)| last > known && first <= at && !job.has_success_between(first, at))
+        self.gaps.spans().any(|(first, last)| {
+            last > known && first <= at && !self.has_success_between(first, at)
+        })
     }
 
     /// Returns the gravest kind among the gaps after the due time `known`. A forgotten gap counts as lost.
     pub(crate) fn kind_of_gaps_after(&self, known: StoreTime) -> MissKind {
-        let gaps = self.job.records.gaps_after(known).unwrap_or_default();
+        let gaps = self.gaps.spans_after(known).unwrap_or_default();
         gaps.into_iter()
             .map(|(first, last)| self.kind_of_gap(first, last))
             .max()
@@ -88,7 +77,7 @@ impl ScheduleState {
     /// host came on time and then had no success.
     pub(crate) fn is_line_blameless_for(&self, gap: Missed) -> bool {
         self.is_covered_by_maintenance(gap.first, gap.last)
-            || self.job.host_of_at_most_once_run_in(gap).is_some()
+            || self.host_of_at_most_once_run_in(gap).is_some()
             || self.advice().had_punctual_start_in(gap.first..=gap.last)
     }
 
@@ -96,31 +85,29 @@ impl ScheduleState {
     /// runs that it kept from starting. This must be stored in the window, because the next run
     /// overwrites the record of the interrupted one.
     pub(super) fn exclude_interrupted_run_from_maintenance(&mut self, holders: &[Holder]) {
-        let job = &self.job;
-        let Some(maintenance) = self.coverage.maintenance() else {
+        let Some(mut maintenance) = self.coverage.maintenance else {
             return;
         };
-        let Some(run) = job.interrupted_run(holders) else {
+        let Some(run) = self.interrupted_run(holders) else {
             return;
         };
 
-        let record = job
-            .records
-            .due_times()
+        let record = self
+            .due_times
             .iter()
             .rfind(|record| record.stamp.at == run.due);
         // After a resolution, or a success without `--every`, the interrupted run is still recorded
         // as the last run.
-        let is_done = record.is_some_and(DueRecord::is_done)
-            || (job.records.has_success_or_resolution()
-                && job.done_or_created_at() > run.started.taken_as_store_time());
+        let is_done = record.is_some_and(|record| record.is_done)
+            || (self.has_success_or_resolution()
+                && self.done.since > run.started.taken_as_store_time());
 
         // A run for a later due time is outside the window anyway.
         let is_in_window = run.due.taken_as_store_time() <= maintenance.until;
-        let first = job.first_open_due_time();
+        let first = self.first_open_due_time();
         if is_in_window && !is_done && self.is_covered_by_maintenance(first, first) {
-            self.coverage
-                .set_maintenance(Some(maintenance.starting_after_failure(first)));
+            maintenance.start_after_failure(first);
+            self.coverage.maintenance = Some(maintenance);
         }
     }
 
@@ -131,10 +118,10 @@ impl ScheduleState {
             last,
             ..Missed::single(first)
         };
-        let has_begun = self.job.host_of_at_most_once_run_in(gap).is_some();
+        let has_begun = self.host_of_at_most_once_run_in(gap).is_some();
 
-        let is_tolerated = !self.job.is_past_grace(first, self.job.next_due(last))
-            && self.job.tolerates_failures(first, last);
+        let is_tolerated =
+            !self.is_past_grace(first, self.next_due(last)) && self.tolerates_failures(first, last);
         if is_tolerated {
             MissKind::Harmless
         } else if self.is_covered_by_maintenance(first, last) && !has_begun {
@@ -151,7 +138,7 @@ impl ScheduleState {
             return None;
         }
 
-        let before_edit = self.job.records.overdue_edit().map(|edit| edit.missed);
+        let before_edit = self.overdue_edit().map(|edit| edit.missed);
         let gap = match (before_edit, self.gap_in_current_schedule(start)) {
             (Some(earlier), None) if start.replaces_due_time(earlier.last) => {
                 earlier.without_last()?
@@ -160,14 +147,14 @@ impl ScheduleState {
         };
 
         // A repeated call to the store computes the same gap again.
-        let is_new = gap.last > self.last_gap().unwrap_or_default().last;
+        let is_new = gap.last > self.gaps.last.unwrap_or_default().last;
         is_new.then_some(gap)
     }
 
     /// Returns the gap under the job's current times. An undeclared edit has no known date, so the gap
     /// then begins once both the old and the new line were due, and counts the rarer line's due times.
     fn gap_in_current_schedule(&self, start: &ScheduledStart) -> Option<Missed> {
-        let open = self.job.first_open_in_current_schedule();
+        let open = self.first_open_in_current_schedule();
         let first = match start.calendar() {
             Some(calendar) => self
                 .first_due_time_in_own_zone(calendar)
@@ -177,12 +164,12 @@ impl ScheduleState {
         };
         let gap = Missed::before_start(first, start)?;
 
-        let stored_fields = self.job.calendar.as_ref().map(Calendar::fields);
+        let stored_fields = self.times.calendar.as_ref().map(Calendar::fields);
         if stored_fields.is_some() && stored_fields == start.calendar().map(Calendar::fields) {
             return Some(gap);
         }
 
-        match Missed::from_range(open, gap.last, &self.job.every()) {
+        match Missed::from_range(open, gap.last, &self.every()) {
             Some(by_old_line) if by_old_line.count < gap.count => Some(by_old_line),
             _ => Some(gap),
         }
@@ -191,11 +178,11 @@ impl ScheduleState {
     /// Returns the first due time without a success, if a host has started the job for it, and the due time
     /// of `start` is too far away to replace it. Such a due time stays missed even if the line is edited.
     fn attempted_but_missed_due_time(&self, start: &ScheduledStart) -> Option<StoreTime> {
-        let first = self.job.first_open_in_current_schedule();
-        let records = self.job.records.due_times();
+        let first = self.first_open_in_current_schedule();
+        let records = &self.due_times;
         let was_started = records
             .iter()
-            .any(|record| record.stamp.at.taken_as_store_time() == first && !record.is_done());
+            .any(|record| record.stamp.at.taken_as_store_time() == first && !record.is_done);
         if !was_started || start.replaces_due_time(first) {
             return None;
         }
@@ -205,28 +192,26 @@ impl ScheduleState {
     /// Returns the first due time in the zone of `calendar`, for a job that has never succeeded. A
     /// job is declared in the zone in which it is due last, so it may really have been due earlier.
     fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
-        let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
-        if !has_same_fields || self.job.records.has_success_or_resolution() {
+        let has_same_fields = self.times.calendar.as_ref()?.fields() == calendar.fields();
+        if !has_same_fields || self.has_success_or_resolution() {
             return None;
         }
 
-        let due = calendar.last_at_or_before(self.job.first_open_in_current_schedule());
-        let known_since = match self.job.records.overdue_edit() {
+        let due = calendar.last_at_or_before(self.first_open_in_current_schedule());
+        let known_since = match self.overdue_edit() {
             Some(edit) => edit.at,
-            None => self.job.done_or_created_at(),
+            None => self.done.since,
         };
         (due > known_since).then_some(due)
     }
-}
 
-impl ScheduledJob {
     /// Returns the due times that have had no success so far, if the job is overdue.
     pub(super) fn open_gap(&self) -> Option<Missed> {
         if !self.is_overdue() {
             return None;
         }
 
-        let before_edit = self.records.overdue_edit().map(|edit| edit.missed);
+        let before_edit = self.overdue_edit().map(|edit| edit.missed);
         let lately = Missed::from_range(
             self.first_open_in_current_schedule(),
             self.now,
@@ -237,10 +222,9 @@ impl ScheduledJob {
 
     /// Returns whether any recorded due time from `first` to `last` had a success or a resolution.
     fn has_success_between(&self, first: StoreTime, last: StoreTime) -> bool {
-        self.records
-            .due_times()
+        self.due_times
             .iter()
-            .filter(|record| record.is_done())
+            .filter(|record| record.is_done)
             .any(|record| (first..=last).contains(&record.stamp.at.taken_as_store_time()))
     }
 }
@@ -329,8 +313,6 @@ impl Missed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::mark_gap_notified;
-    use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::fixtures::{
         TestKey, at, exited, hourly, interval, lease, now, start_of_line,
     };
@@ -340,7 +322,8 @@ mod tests {
         assert_eq!(
             TestKey::with_successes(&[60, 120, 180])
                 .state(180)
-                .last_gap(),
+                .gaps
+                .last,
             None
         );
     }
@@ -355,7 +338,7 @@ mod tests {
             is_notified: false,
         };
         assert_eq!(
-            TestKey::with_successes(&[60, 240]).state(240).last_gap(),
+            TestKey::with_successes(&[60, 240]).state(240).gaps.last,
             Some(expected)
         );
     }
@@ -363,7 +346,7 @@ mod tests {
     #[test]
     fn earlier_gaps_stay_and_count_in_the_total() {
         let state = TestKey::with_successes(&[60, 240, 360]).state(440);
-        assert_eq!(state.last_gap().map(|gap| gap.total), Some(3));
+        assert_eq!(state.gaps.last.map(|gap| gap.total), Some(3));
         let gaps = [(120, 180), (300, 300), (420, 440)].map(|(first, last)| (at(first), at(last)));
         assert_eq!(Vec::from_iter(state.gaps()), gaps);
     }
@@ -371,7 +354,7 @@ mod tests {
     #[test]
     fn a_long_gap_is_counted_up_to_a_thousand_and_keeps_its_true_end() {
         let state = TestKey::with_successes(&[60, 2000 * 60]).state(2000 * 60);
-        let gap = state.last_gap().expect("a gap");
+        let gap = state.gaps.last.expect("a gap");
         assert_eq!(gap.count, 1000);
         assert_eq!(gap.last, at(1999 * 60));
     }
@@ -382,7 +365,7 @@ mod tests {
         for hour in [1, 5000] {
             key.check_out(&lease(hour.into(), 0), 0, &interval(hour * 60), hour * 60);
         }
-        let gap = key.state(5000 * 60).last_gap().expect("a gap");
+        let gap = key.state(5000 * 60).gaps.last.expect("a gap");
         assert_eq!(
             (gap.count, gap.first, gap.last),
             (4998, at(120), at(4999 * 60))
@@ -395,7 +378,7 @@ mod tests {
             let mut key = TestKey::default();
             key.run(&interval(60), 0);
             key.check_out(&lease(2, 0), 0, &interval(minute_of_host), minute);
-            key.state(minute).last_gap().map(|gap| gap.first)
+            key.state(minute).gaps.last.map(|gap| gap.first)
         };
         assert_eq!(gap(180, 120), None);
         assert_eq!(gap(120, 170), None);
@@ -410,7 +393,7 @@ mod tests {
                 key.run(&hourly(120), 3);
             }
             key.run(&start_of_line("web-1", "50 * * * *", 170), 0);
-            key.state(171).last_gap().map(|gap| (gap.first, gap.last))
+            key.state(171).gaps.last.map(|gap| (gap.first, gap.last))
         };
         assert_eq!([false, true].map(gap), [None, Some((at(120), at(120)))]);
     }
@@ -431,8 +414,8 @@ mod tests {
     #[test]
     fn a_success_without_a_due_time_makes_up_only_for_the_last_one() {
         let mut key = TestKey::with_successes(&[60]);
-        record_unscheduled_run_end(&mut key.rows, &exited(&lease(9, 1), 0), now(200));
-        let gap = key.state(200).last_gap().expect("a gap");
+        key.record_unscheduled_run_end(&exited(&lease(9, 1), 0), now(200));
+        let gap = key.state(200).gaps.last.expect("a gap");
         assert_eq!((gap.first, gap.last), (at(120), at(120)));
     }
 
@@ -440,18 +423,18 @@ mod tests {
     fn only_the_gap_that_was_reported_is_marked_as_notified() {
         let mut key = TestKey::with_successes(&[60, 240]);
         let is_notified =
-            |key: &TestKey| key.state(250).last_gap().is_some_and(|gap| gap.is_notified);
-        mark_gap_notified(&mut key.rows, at(120), now(250));
+            |key: &TestKey| key.state(250).gaps.last.is_some_and(|gap| gap.is_notified);
+        key.change(now(250), |job| job.gaps.mark_notified(at(120)));
         assert!(!is_notified(&key));
-        mark_gap_notified(&mut key.rows, at(180), now(250));
+        key.change(now(250), |job| job.gaps.mark_notified(at(180)));
         assert!(is_notified(&key));
     }
 
     #[test]
     fn a_run_that_dies_during_a_block_is_lost_and_not_planned() {
         use crate::lock::{Claimant, Token, rules};
+        use crate::schedule::Stage;
         use crate::schedule::fixtures::key_name;
-        use crate::schedule::{Stage, note_block};
 
         let kind = |has_begun, is_scheduled| {
             let mut key = TestKey::with_successes(&[60]);
@@ -460,12 +443,12 @@ mod tests {
             }
             let (length, who) = (Some(100 * MINUTE), Claimant::default());
             rules::block(&mut key.rows, &key_name(), length, &who, Token(9), now(120));
-            note_block(&mut key.rows, now(120));
+            key.note_block(now(120));
             if is_scheduled {
                 key.check_in(&hourly(240), Stage::Granted(Token(3)), 240);
                 key.check_out(&lease(3, 0), 0, &hourly(240), 240);
             } else {
-                record_unscheduled_run_end(&mut key.rows, &exited(&lease(3, 0), 0), now(241));
+                key.record_unscheduled_run_end(&exited(&lease(3, 0), 0), now(241));
             }
             key.state(241).kind_of_gaps_after(StoreTime::EPOCH)
         };
@@ -479,7 +462,7 @@ mod tests {
     fn a_success_stays_lost_until_its_own_due_time_is_resolved() {
         let is_lost = |resolved_at| {
             let mut key = TestKey::with_successes(&[60]);
-            crate::schedule::resolve(&mut key.rows, "ann", "done", now(resolved_at))
+            key.resolve("ann", "done", now(resolved_at))
                 .expect("no run");
             key.state(200).has_lost_success(at(181), at(0))
         };
@@ -514,6 +497,6 @@ mod tests {
         let mut key = TestKey::default();
         key.check_in(&hourly(120), crate::schedule::Stage::Arriving, 114);
         key.check_out(&lease(1, 0), 0, &hourly(120), 114);
-        assert_eq!(key.state(115).last_gap(), None);
+        assert_eq!(key.state(115).gaps.last, None);
     }
 }

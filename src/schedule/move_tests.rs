@@ -1,7 +1,7 @@
 //! A job under `--at-most-once` is moved, and some host keeps its old crontab. Times are minutes.
 
-use super::fixtures::{TestKey, key_name, lease, now, start_of_line};
-use super::{DeclaredJob, Declarer, Every, SkipReason, Stage, Trigger, declare};
+use super::fixtures::{TestKey, lease, now, start_of_line};
+use super::{DeclaredJob, Declarer, Every, SkipReason, Stage, Trigger};
 use crate::lock::Token;
 
 const HOUR: u32 = 60;
@@ -56,7 +56,7 @@ impl Invoices {
     fn declare_entries(&mut self, entries: &[DeclaredJob], minute: u32) {
         let declarer = Declarer::new("", "root", "a".into());
         let now = now(self.day * DAY + minute);
-        declare(&mut self.key.rows, &key_name(), entries, &declarer, now);
+        self.key.declare(entries, &declarer, now);
     }
 
     fn start(&mut self, host: &str, fields: &str, minute: u32) -> Option<SkipReason> {
@@ -93,7 +93,7 @@ impl Invoices {
     }
 
     fn is_overdue_at(&self, minute: u32) -> bool {
-        self.key.state(self.day * DAY + minute).job.is_overdue()
+        self.key.state(self.day * DAY + minute).is_overdue()
     }
 }
 
@@ -109,7 +109,7 @@ fn the_earlier_of_the_old_and_the_new_time_gets_the_run() {
             assert_eq!(job.next_day(starts), run);
             assert!(!job.is_overdue_at(23 * HOUR));
         }
-        assert_eq!(job.key.state(job.day * DAY).job.records.last_gap(), None);
+        assert_eq!(job.key.state(job.day * DAY).gaps.last, None);
     }
 }
 
@@ -181,14 +181,7 @@ fn declaring_the_new_time_again_changes_nothing() {
     assert!(!job.is_overdue_at(23 * HOUR));
 
     assert_eq!(job.next_day("9/a 9/b"), "9/a");
-    assert_eq!(
-        job.key
-            .state(job.day * DAY + 10 * HOUR)
-            .job
-            .records
-            .last_gap(),
-        None
-    );
+    assert_eq!(job.key.state(job.day * DAY + 10 * HOUR).gaps.last, None);
 }
 
 #[test]
@@ -200,7 +193,7 @@ fn a_line_that_is_pasted_after_a_move_does_not_repeat_the_run_at_the_old_time() 
         job.declare(&[9], 10 * HOUR);
 
         let minute = job.day * DAY + 11 * HOUR;
-        let unfinished = job.key.state(minute).job.host_of_at_most_once_run();
+        let unfinished = job.key.state(minute).host_of_at_most_once_run();
         assert_eq!(unfinished.as_deref(), (status == 1).then_some("b"));
         for (host, trigger, is_allowed) in [
             ("a", Trigger::Terminal, false),

@@ -7,21 +7,19 @@
 use std::time::Duration;
 
 use super::decision::due::{ScheduledStart, default_grace};
-use super::decision::job::ScheduledJob;
-use crate::records::Stamp;
-use crate::records::journal::DueRecord;
+use crate::records::{DueRecord, Job, Stamp};
 
-impl ScheduledJob {
+impl Job {
     /// Returns whether a run has failed for a due time that the stored times do not have, and the grace of
     /// that due time has passed.
     pub(crate) fn is_overdue_by_replaced_times(&self) -> bool {
-        let is_being_retried = self.running.is_some() && !self.has_run_too_long;
+        let is_being_retried = self.progress.running.is_some() && !self.progress.has_run_too_long;
         if self.failed_at().is_none() || is_being_retried {
             return false;
         }
 
         let later_edit = self
-            .records
+            .times
             .edited_at()
             .filter(|at| Some(*at) > self.failed_at());
         self.open_replaced_due_times().any(|stamp| {
@@ -36,34 +34,28 @@ impl ScheduledJob {
     /// Returns the due times that were started since the last success or resolution, and that an edit
     /// has kept from being expected.
     pub(super) fn open_replaced_due_times(&self) -> impl Iterator<Item = Stamp> {
-        let resolved_at = self
-            .records
-            .resolution
-            .as_ref()
-            .map(|resolution| resolution.at);
-        let last_success_or_resolution = self.last_success().map(|(_, at)| at).max(resolved_at);
-
-        self.records
-            .due_times()
+        let last_done = self
+            .last_success()
+            .map(|(_, at)| at)
+            .max(self.resolved_at());
+        self.due_times
             .iter()
-            .filter(move |record| {
-                Some(record.stamp.at.taken_as_store_time()) > last_success_or_resolution
-            })
-            .filter(|record| !record.is_done() && self.is_replaced(record))
+            .filter(move |record| Some(record.stamp.at.taken_as_store_time()) > last_done)
+            .filter(|record| !record.is_done && self.is_replaced(record))
             .map(|record| record.stamp)
     }
 
     fn is_replaced(&self, record: &DueRecord) -> bool {
         let is_interval_based = record.stamp.is_interval_based();
         // A person may try out an interval job when it is not due.
-        if is_interval_based && record.is_first_start_intended() {
+        if is_interval_based && record.is_first_start_intended {
             return false;
         }
 
         // The record's times may be stored again, but then they count only from the last declaration.
         let is_before_expected = record.stamp.at.taken_as_store_time() < self.first_open_due_time();
 
-        let Some(edited_at) = self.records.edited_at() else {
+        let Some(edited_at) = self.times.edited_at() else {
             // If there was an edit, a run has stored its own times again.
             return self.was_given_new_times_since_success()
                 && (is_interval_based || is_before_expected);
@@ -79,20 +71,19 @@ impl ScheduledJob {
     }
 
     fn was_given_new_times_since_success(&self) -> bool {
-        self.records.has_success_or_resolution()
-            && self.records.declared_since() > Some(self.done_or_created_at())
+        self.has_success_or_resolution() && self.times.declared_since() > Some(self.done.since)
     }
 
     fn matches_stored_times(&self, stamp: Stamp) -> bool {
         let own = ScheduledStart::starting_at(self.every(), stamp.at).stamp();
-        own.line == stamp.line && (self.calendar.is_some() || own.until == stamp.until)
+        own.line == stamp.line && (self.times.calendar.is_some() || own.until == stamp.until)
     }
 
     /// Returns the grace of a due time. The run's own `--grace` is not stored, so the declared one
     /// is used instead.
     fn grace_of(&self, stamp: Stamp) -> Duration {
         let period = 2 * stamp.until.since(stamp.at);
-        match self.records.grace() {
+        match self.times.grace {
             Some(given) => given,
             None if stamp.is_interval_based() => period / 4,
             None => default_grace(period),

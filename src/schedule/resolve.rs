@@ -3,65 +3,48 @@
 use std::time::Duration;
 
 use super::decision::due::ScheduledStart;
-use super::decision::job::ScheduledJob;
 use super::decision::progress::{is_blocked_or_leased, may_have_processes};
 use super::decision::start::Trigger;
-use super::state::ScheduleState;
-use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Now, State, to_millis};
-use crate::records::{ResolveRequest, ScheduleRow, Stamp, mark_gap_notified};
+use crate::lock::{Holder, State, to_millis};
+use crate::records::{Job, Stamp};
 use crate::system::moment::StoreTime;
 
-/// Marks the failed or missed due times as done. If the job is running, returns its lease instead.
-pub(crate) fn resolve(
-    rows: &mut Rows,
-    by: &str,
-    reason: &str,
-    now: Now,
-) -> Result<(), Box<Holder>> {
-    let holders = rules::holders(rows, now);
-    if let Some(run) = holders.iter().find(|row| may_have_processes(row)) {
-        return Err(Box::new(run.clone()));
-    }
-
-    let (Some(row), Some(state)) = (ScheduleRow::read(rows), ScheduleState::from_rows(rows, now))
-    else {
-        return Ok(());
-    };
-    if let Some(gap) = state.last_gap() {
-        mark_gap_notified(rows, gap.last, now);
-    }
-
-    let job = ScheduledJob::read(&row, rows, now);
-    if !job.needs_resolving(&holders) {
-        return Ok(());
-    }
-
-    let mut start = job.start_to_resolve(&holders);
-    let resolved = ResolveRequest {
-        by,
-        reason,
-        due: job.stamp_to_resolve(&start),
-        since: job.assumed_end_of_run(&start),
-        last_due: job.last_success_before(&start.for_next_due_time()),
-    };
-
-    // A host with the old crontab may be waiting to run the job for one of these.
-    let replaced: Vec<_> = job.open_replaced_due_times().collect();
-    let mut records = job.records;
-    for record in records.due_times_mut() {
-        if replaced.contains(&record.stamp) {
-            record.mark_done();
+impl Job {
+    /// Marks the failed or missed due times as done. If the job is running, returns its lease instead.
+    pub(crate) fn resolve(
+        &mut self,
+        holders: &[Holder],
+        by: &str,
+        reason: &str,
+    ) -> Result<(), Box<Holder>> {
+        if let Some(run) = holders.iter().find(|row| may_have_processes(row)) {
+            return Err(Box::new(run.clone()));
         }
+        if let Some(gap) = self.gaps.last {
+            self.apply_step(|job| job.gaps.mark_notified(gap.last));
+        }
+        if !self.is_known || !self.needs_resolving(holders) {
+            return Ok(());
+        }
+
+        let mut start = self.start_to_resolve(holders);
+        let due = self.stamp_to_resolve(&start);
+        let since = self.assumed_end_of_run(&start);
+        let last_due = self.last_success_before(&start.for_next_due_time());
+
+        // A host with the old crontab may be waiting to run the job for one of these.
+        let replaced: Vec<_> = self.open_replaced_due_times().collect();
+        for record in &mut self.due_times {
+            record.is_done |= replaced.contains(&record.stamp);
+        }
+
+        start.trigger = Trigger::Forced;
+        self.due_record_or_add(&start).is_done = true;
+        self.count_resolution((by, reason), due, since, last_due);
+        self.invalidate_check_ins();
+        Ok(())
     }
 
-    start.trigger = Trigger::Forced;
-    records.due_record_or_add(&start).mark_done();
-    records.resolve(&resolved, row, rows, now);
-    Ok(())
-}
-
-impl ScheduledJob {
     /// Returns whether a due time needs resolving, for example because its run has died. A due time that
     /// is only waiting for its first run does not.
     pub(crate) fn needs_resolving(&self, holders: &[Holder]) -> bool {
@@ -80,7 +63,7 @@ impl ScheduledJob {
     /// Returns an invocation for the latest due time, or for the one before it if the latest may
     /// yet get its first run.
     fn start_to_resolve(&self, holders: &[Holder]) -> ScheduledStart {
-        let at = match &self.calendar {
+        let at = match &self.times.calendar {
             Some(calendar) => calendar.last_at_or_before(self.now),
             None => self.latest_interval_due_time(),
         };
@@ -91,7 +74,7 @@ impl ScheduledJob {
                 && self.is_lease_for_due_time(&latest, row, self.now.since(at))
         };
         let was_tried = self.tries_for_due_time(&latest).is_some()
-            || self.records.run_for(&latest).is_some()
+            || self.run_for(&latest).is_some()
             || holders.iter().any(has_died);
         if was_tried || is_blocked_or_leased(holders) || self.is_past_grace(at, self.now) {
             latest
@@ -105,7 +88,7 @@ impl ScheduledJob {
     fn stamp_to_resolve(&self, start: &ScheduledStart) -> Stamp {
         let is_early =
             start.is_interval() && start.due_at.taken_as_store_time() < self.first_open_due_time();
-        match self.records.last_tried_due() {
+        match self.last_tried_due() {
             Some(tried) if is_early && tried.stamp.at == start.due_at => tried.stamp,
             _ => start.stamp(),
         }
@@ -114,7 +97,7 @@ impl ScheduledJob {
     /// Returns the latest due time of an interval job, counting whole intervals from the last known
     /// one.
     fn latest_interval_due_time(&self) -> StoreTime {
-        let known = match self.records.last_tried_due() {
+        let known = match self.last_tried_due() {
             Some(tried) if self.failed_at().is_some() => tried.stamp.at.taken_as_store_time(),
             _ => self.first_open_due_time(),
         };
@@ -126,7 +109,7 @@ impl ScheduledJob {
     /// Returns when a run for the due time of `start` would have ended, so that resolving does not shift
     /// the next due time.
     fn assumed_end_of_run(&self, start: &ScheduledStart) -> StoreTime {
-        let took = match self.records.last_duration() {
+        let took = match self.last_duration() {
             Some(took) if took < start.period() => took,
             _ => Duration::ZERO,
         };
@@ -137,7 +120,6 @@ impl ScheduledJob {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::lock::Token;
     use crate::schedule::fixtures::{TestKey, hourly, now};
     use crate::schedule::{SkipReason, Stage};
@@ -148,7 +130,7 @@ mod tests {
             let mut key = TestKey::with_successes(&[60]);
             key.check_in(&hourly(died_at), Stage::Granted(Token(2)), died_at);
             key.hold(died_at);
-            resolve(&mut key.rows, "ann", "by hand", now(185)).expect("no run");
+            key.resolve("ann", "by hand", now(185)).expect("no run");
             let skip_reason = key.arrive(&hourly(186)).skip_reason;
             matches!(skip_reason, Some(SkipReason::Resolved { .. }))
         };

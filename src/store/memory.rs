@@ -16,8 +16,8 @@ use crate::lock::{
     millis, rules,
 };
 use crate::records::{self, Mark};
-use crate::schedule;
 use crate::store::Declarations;
+use crate::store::check_out;
 use crate::system::clock::Tick;
 
 /// The whole state of the store.
@@ -99,7 +99,7 @@ impl<A: Access> Locks for MemoryStore<A> {
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         self.0.lock().apply(&grant.key, |rows, now| {
-            schedule::release(rows, grant, end, entry, now)
+            check_out::release(rows, grant, end, entry, now)
         })
     }
 

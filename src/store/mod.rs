@@ -23,6 +23,7 @@
 
 pub(crate) mod address;
 mod backends;
+pub(crate) mod check_out;
 pub(crate) mod contract;
 #[cfg(feature = "etcd")]
 mod etcd;

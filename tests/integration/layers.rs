@@ -193,12 +193,49 @@ fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
     let evidence = [
         "Origins",
         "Variants",
-        ".command_difference",
+        ".evidence",
+        ".advice(",
         ".dropped",
         ".is_first_start_intended",
     ];
     for (module, code) in modules.0.iter().filter(|it| it.0.starts_with(DECISION)) {
         for word in evidence {
+            assert!(!code.contains(word), "{module} uses {word}");
+        }
+    }
+}
+
+/// A rule gets a job as a plain value. How that is stored is the business of `records/format/`.
+#[test]
+fn the_rules_of_a_schedule_see_no_rows() {
+    let is_about_storage = |word: &str| {
+        ["Row", "Rows", "change_job", "revision"].contains(&word) || word.ends_with("_SLOT")
+    };
+    let is_test = |module: &str| {
+        ["::fixtures", "_tests", "_stories"]
+            .iter()
+            .any(|end| module.ends_with(end))
+    };
+
+    let mut modules = Modules::of_dblock().0;
+    modules.retain(|module, _| layer(module) == "schedule" && !is_test(module));
+    assert!(modules.len() > 30, "only {} modules", modules.len());
+    for (module, code) in modules {
+        for word in code.split(|c: char| !c.is_alphanumeric() && c != '_') {
+            assert!(!is_about_storage(word), "{module} uses {word}");
+        }
+    }
+}
+
+#[test]
+fn only_the_format_of_the_records_names_their_slots() {
+    let mut modules = Modules::of_dblock().0;
+    modules.retain(|module, _| {
+        layer(module) == "records" && !module.starts_with("crate::records::format")
+    });
+    assert!(modules.len() > 10, "only {} modules", modules.len());
+    for (module, code) in modules {
+        for word in ["_SLOT", "ROW_CHARS", "fits_in_row"] {
             assert!(!code.contains(word), "{module} uses {word}");
         }
     }

@@ -12,8 +12,7 @@ use crate::health::suggestions::Rerun;
 use crate::health::{Diagnosis, DiagnosisKind, Facts, Overview, Symptom};
 use crate::lock::{Holder, Key, Kind, State};
 use crate::output::text::format_time_with_zone;
-use crate::records::journal::Missed;
-use crate::records::{Ledger, LedgerEntry};
+use crate::records::{Ledger, LedgerEntry, Missed};
 use crate::schedule::is_usual_duration;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -108,7 +107,7 @@ impl Outage {
 
     /// Returns the last due time within the outage, if the job has had no success since.
     fn lost_due_time(&self, facts: Facts<'_>) -> Option<StoreTime> {
-        let due = facts.schedule?.job.last_open_due_time(self.ended)?;
+        let due = facts.schedule?.last_open_due_time(self.ended)?;
         (due >= self.last_seen).then_some(due)
     }
 
@@ -171,12 +170,12 @@ impl Outage {
     pub(in crate::alert) fn may_recover(&self, facts: Facts<'_>) -> bool {
         if let Some(run) = facts.oldest_row(Holder::is_running) {
             let usual = facts.usual_duration();
-            let grace = facts.schedule.and_then(|state| state.job.records.grace());
+            let grace = facts.schedule.and_then(|state| state.times.grace);
             let allowed = RECOVERY_WINDOW.max(grace.unwrap_or_default());
             return run.held < allowed || (usual.is_some() && is_usual_duration(run.held, usual));
         }
 
-        let Some(job) = facts.schedule.map(|state| &state.job) else {
+        let Some(job) = facts.schedule else {
             return false;
         };
         // Under `--at-most-once`, a person has to check how far the run got.
@@ -199,7 +198,7 @@ impl Outage {
         diagnosis: &Diagnosis,
         facts: Facts<'_>,
     ) -> Diagnosis {
-        let first_open = facts.schedule.map(|state| state.job.first_open_due_time());
+        let first_open = facts.schedule.map(|state| state.first_open_due_time());
         if first_open.is_some_and(|due| due < self.last_seen) && !self.has_stopped_a_run(facts) {
             return diagnosis.clone();
         }
@@ -227,7 +226,7 @@ impl Outage {
         let may_be_stopped = self.jobs.contains(facts.key.as_str())
             && facts
                 .schedule
-                .is_some_and(|state| state.job.next_due(gap.first) >= self.last_seen);
+                .is_some_and(|state| state.next_due(gap.first) >= self.last_seen);
         (gap.first >= self.last_seen || may_be_stopped) && gap.first <= self.ended
     }
 

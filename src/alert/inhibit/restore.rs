@@ -10,9 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::health::{Diagnosis, DiagnosisKind, Facts, FollowUp, NextStep, Symptom};
 use crate::lock::State;
 use crate::output::sentences::format_missed_times;
-use crate::records::LedgerEntry;
-use crate::records::journal::Missed;
-use crate::schedule::ScheduleState;
+use crate::records::{Job, LedgerEntry, Missed};
 use crate::system::moment::StoreTime;
 
 const NEXT_STEP: &str = "find out whether the job's results were lost too";
@@ -34,7 +32,7 @@ impl SeenSuccess {
     /// due times that seem missed because of it, or a person has resolved the job.
     pub(in crate::alert) fn updated(
         before: Option<Self>,
-        state: &ScheduleState,
+        state: &Job,
         entry: Option<&LedgerEntry>,
     ) -> Option<Self> {
         if let Some(mut seen) = before {
@@ -43,23 +41,23 @@ impl SeenSuccess {
                 .map(|(last, _)| last);
             let known_miss = seen.last_miss.max(sent_miss.unwrap_or_default());
             if state.has_lost_success(seen.at, known_miss) {
-                seen.lost_since.get_or_insert(state.job.now);
+                seen.lost_since.get_or_insert(state.now);
                 return Some(seen);
             }
 
             // After `resolve` the store still lacks the success. Remember the success, because a
             // second restore would undo only the resolution.
-            if state.job.last_success().is_none_or(|(_, at)| at < seen.at) {
+            if state.last_success().is_none_or(|(_, at)| at < seen.at) {
                 seen.lost_since = None;
                 return Some(seen);
             }
         }
 
-        let (host, at) = state.job.last_success()?;
+        let (host, at) = state.last_success()?;
         Some(Self {
             at,
             host: host.to_owned(),
-            last_miss: state.last_gap().unwrap_or_default().last,
+            last_miss: state.gaps.last.unwrap_or_default().last,
             lost_since: None,
         })
     }
@@ -94,7 +92,7 @@ impl Restore<'_> {
             .rows
             .iter()
             .any(|row| row.state == State::Expired && self.is_after_backup(row.grant_time()));
-        let Some(job) = facts.schedule.map(|state| &state.job) else {
+        let Some(job) = facts.schedule else {
             // The backup has the lease of a run that was in progress.
             return kind == DiagnosisKind::HostDied && !has_new_expired_lease;
         };
@@ -104,11 +102,10 @@ impl Restore<'_> {
             || has_new_expired_lease
             || failed_run.is_some_and(|run| self.is_after_backup(run.grant_time()));
         let lacks_success = kind.policy().symptom != Symptom::Other;
-        let is_done = job.records.has_success_or_resolution()
-            && self.is_after_backup(Some(job.done_or_created_at()));
+        let is_done = job.has_success_or_resolution() && self.is_after_backup(Some(job.done.since));
 
         // A due time during maintenance does not count as a chance to run.
-        let unblocked = facts.schedule.and_then(ScheduleState::end_of_maintenance);
+        let unblocked = facts.schedule.and_then(Job::end_of_maintenance);
         let could_run_from = self.noticed.max(unblocked.unwrap_or_default());
 
         lacks_success
@@ -131,7 +128,7 @@ impl Restore<'_> {
         let (Some(run), Some(state)) = (facts.stuck_run(), facts.schedule) else {
             return false;
         };
-        state.job.is_within_grace(run) && self.inhibits(DiagnosisKind::Late, facts)
+        state.is_within_grace(run) && self.inhibits(DiagnosisKind::Late, facts)
     }
 
     /// Returns the warning. It keeps the `kind` that every other host gives the trouble.
@@ -139,9 +136,9 @@ impl Restore<'_> {
         let mut headline = self.describe(facts);
         if let Some(success) = self.success
             && let Some(state) = facts.schedule
-            && state.job.was_due_after(success.at)
+            && state.was_due_after(success.at)
         {
-            let due = state.job.next_due(success.at);
+            let due = state.next_due(success.at);
             headline += &format!(
                 "; the job was due again at {}, and dblock can't tell whether it ran",
                 facts.format_time(due)

@@ -32,7 +32,7 @@ use crate::health::Overview;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Key, Now, State};
 use crate::output::{self, ProgressLine};
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 use crate::store::{Amendment, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::moment::{HostTime, StoreTime};
@@ -310,7 +310,7 @@ impl Host {
     }
 
     /// Returns the schedules of at least these keys.
-    fn read_schedules(&mut self, keys: &[&Key]) -> Result<Vec<ScheduleState>, Error> {
+    fn read_schedules(&mut self, keys: &[&Key]) -> Result<Vec<Job>, Error> {
         if keys.len() > FEW_KEYS {
             return self.session.ask(|store| store.schedules(None));
         }

@@ -27,8 +27,7 @@ use crate::output::sentences::{format_end_time, note_suffix, user_at_host};
 use crate::output::text::list_first_names;
 use crate::output::{self, Console, Suggester, command_for_key};
 use crate::problem::problem;
-use crate::records::Ledger;
-use crate::schedule;
+use crate::records::{Job, Ledger, Service, change_job};
 use crate::store::StoreError;
 
 /// The command that is stored with the blocks of `--match`. A block that was set by name has none,
@@ -94,8 +93,8 @@ fn running_job_key_for_short_name(session: &mut Session, name: &Key) -> Result<O
         return Ok(None);
     }
 
-    for logbook in session.ask(|store| store.schedules(None))? {
-        let key = logbook.job.key();
+    for job in session.ask(|store| store.schedules(None))? {
+        let key = &job.key;
         if crontab::without_checksum(key.as_str()) == name.as_str()
             && session.rows(key)?.iter().any(|row| row.state.is_live())
         {
@@ -323,7 +322,10 @@ fn unblock_keys(session: &mut Session, keys: &[Key]) -> Result<bool, Error> {
 /// Updates the jobs' records and the history. Errors are ignored, because the change has already
 /// taken effect. A job's next start brings its records up to date.
 fn record_change(session: &mut Session, keys: &[Key], by: &Claimant, what: &str) {
-    let note_block = |_: &Key, rows: &mut Rows, now| schedule::note_block(rows, now);
+    let note_block = |key: &Key, rows: &mut Rows, now| {
+        Service::note_block(rows, now);
+        change_job(rows, key, now, Job::note_block);
+    };
     session
         .write_and_confirm(|store, _| store.amend_all(keys, &note_block))
         .ok();

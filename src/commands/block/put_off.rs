@@ -6,7 +6,7 @@ use crate::commands::session::Session;
 use crate::lock::{Holder, Key};
 use crate::output::text::{format_time_with_zone, list_first_names};
 use crate::output::{Suggester, command_for_key, format_duration_option};
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 use crate::system::moment::StoreTime;
 
 /// Prints a line about the runs that the block delays but does not prevent. `keys` must be sorted.
@@ -17,26 +17,25 @@ pub(super) fn report_delayed_runs(session: &mut Session, keys: &[Key], duration:
     let mut schedules = session
         .ask(|store| store.schedules(only_key))
         .unwrap_or_default();
-    schedules.retain(|state| keys.binary_search(state.job.key()).is_ok());
+    schedules.retain(|state| keys.binary_search(&state.key).is_ok());
 
     let may_be_running: Vec<Key> = schedules
         .iter()
-        .map(|state| &state.job)
         .filter(|job| job.may_serve_due_time(job.first_open_due_time(), job.now))
-        .map(|job| job.key().clone())
+        .map(|job| job.key.clone())
         .collect();
     let rows = session.rows_by_key(&may_be_running).unwrap_or_default();
 
     let mut put_off = Vec::new();
     for state in schedules {
         let is_running = rows
-            .get(state.job.key())
+            .get(&state.key)
             .is_some_and(|rows| rows.iter().any(Holder::is_running));
-        if let Some(due) = state.due_time_delayed_by_block(state.job.now + duration, is_running) {
+        if let Some(due) = state.due_time_delayed_by_block(state.now + duration, is_running) {
             put_off.push((due, state));
         }
     }
-    put_off.sort_by_key(|(due, state)| (*due, state.job.key().clone()));
+    put_off.sort_by_key(|(due, state)| (*due, state.key.clone()));
 
     let line = match &put_off[..] {
         [] => return,
@@ -44,9 +43,9 @@ pub(super) fn report_delayed_runs(session: &mut Session, keys: &[Key], duration:
             "the run due at {} is only postponed: a waiting host will start it when the block \
              ends. To skip that run, either extend the block with --for {}, or run '{} --reason \
              TEXT' once the job is due",
-            format_time_with_zone(*due, state.job.now),
+            format_time_with_zone(*due, state.now),
             format_duration_option(block_duration_to_drop_run(*due, state)),
-            command_for_key("resolve", state.job.key())
+            command_for_key("resolve", &state.key)
         ),
         runs => {
             let names: Vec<_> = runs
@@ -64,21 +63,21 @@ pub(super) fn report_delayed_runs(session: &mut Session, keys: &[Key], duration:
     session.console.notice(&line);
 }
 
-fn name_of_run(due: StoreTime, state: &ScheduleState) -> String {
-    let time = format_time_with_zone(due, state.job.now);
-    format!("{} (due {time})", state.job.key())
+fn name_of_run(due: StoreTime, state: &Job) -> String {
+    let time = format_time_with_zone(due, state.now);
+    format!("{} (due {time})", state.key)
 }
 
 /// Returns a round value for `--for` that drops the run for `due`: the block ends after the hosts
 /// have given up waiting, and before the next due time.
-fn block_duration_to_drop_run(due: StoreTime, state: &ScheduleState) -> Duration {
-    let end_of_wait = state.job.end_of_wait(due);
+fn block_duration_to_drop_run(due: StoreTime, state: &Job) -> Duration {
+    let end_of_wait = state.end_of_wait(due);
     let margin = end_of_wait.since(due).as_secs() / 4;
     let unit = [3600, 60]
         .into_iter()
         .find(|unit| *unit <= margin)
         .unwrap_or(1);
 
-    let shortest = end_of_wait.since(state.job.now).as_secs();
+    let shortest = end_of_wait.since(state.now).as_secs();
     Duration::from_secs((shortest.div_ceil(unit) + 1) * unit)
 }

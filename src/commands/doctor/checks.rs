@@ -12,7 +12,7 @@ use crate::health::{Diagnosis, mismatch};
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
 use crate::output::text::sanitize;
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 use crate::store::{Finding, JOBS_CHECK, ORIGIN_CHECK, Severity};
 use crate::system::moment::{HostTime, StoreTime};
 use crate::views::JOBS_LISTED;
@@ -349,12 +349,12 @@ pub(super) fn warning_on_missing_job_data(gap: &str) -> Finding {
 }
 
 /// Reports suspected mismatches as notes rather than warnings, because the setup may well be correct.
-pub(super) fn suspected_mismatch_notes(schedules: &[ScheduleState]) -> Vec<Finding> {
+pub(super) fn suspected_mismatch_notes(schedules: &[Job]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for schedule in schedules {
         if let Some(suspicion) = schedule.advice().suspicion() {
             let (problem, step) = mismatch::describe_suspicion(suspicion);
-            let text = format!("{}: {problem}; {step}", schedule.job.key());
+            let text = format!("{}: {problem}; {step}", schedule.key);
             findings.push(Finding::fine(JOBS_CHECK, sanitize(&text)));
         }
     }
@@ -362,14 +362,14 @@ pub(super) fn suspected_mismatch_notes(schedules: &[ScheduleState]) -> Vec<Findi
 }
 
 /// Returns a warning for each preferred host that does not run its jobs.
-pub(super) fn absent_preferred_host_warnings(schedules: &[ScheduleState]) -> Vec<Finding> {
+pub(super) fn absent_preferred_host_warnings(schedules: &[Job]) -> Vec<Finding> {
     let mut keys_by_host: BTreeMap<&str, Vec<&Key>> = BTreeMap::new();
     for schedule in schedules {
         if let Some(absent) = schedule.advice().absent_preferred_host() {
             keys_by_host
                 .entry(&absent.host)
                 .or_default()
-                .push(schedule.job.key());
+                .push(&schedule.key);
         }
     }
 

@@ -26,7 +26,7 @@ pub(super) fn print_summary(
 
     if query.host.is_none() {
         for state in session.ask(|store| store.schedules(None))? {
-            let key = state.job.key();
+            let key = &state.key;
             if query.keys.is_empty() || query.keys.contains(key) {
                 summary.add_job(key);
             }

@@ -6,8 +6,8 @@ use crate::cli::StatusArgs;
 use crate::commands::local::destination::stdout_screen;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State, Waiter};
-use crate::records::Service;
-use crate::schedule::{ScheduleState, is_name_of};
+use crate::records::{Job, Service};
+use crate::schedule::is_name_of;
 
 /// What the runs are read for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -112,10 +112,8 @@ impl RowFilter {
             && (!self.expired || row.state == State::Expired)
     }
 
-    pub(in crate::commands) fn shows_schedule(&self, schedule: &ScheduleState) -> bool {
-        self.shows_key(schedule.job.key())
-            && self.shows_host(schedule.job.last_host())
-            && !self.expired
+    pub(in crate::commands) fn shows_schedule(&self, schedule: &Job) -> bool {
+        self.shows_key(&schedule.key) && self.shows_host(schedule.last_host()) && !self.expired
     }
 
     pub(in crate::commands) fn shows_service(&self, service: &Service) -> bool {

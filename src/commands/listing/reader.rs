@@ -117,7 +117,7 @@ fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview
         mut schedules,
         mut services,
     } = session.ask(|store| store.declarations(filter.only_key()))?;
-    schedules.retain(|schedule| filter.shows_key(schedule.job.key()));
+    schedules.retain(|schedule| filter.shows_key(&schedule.key));
     services.retain(|service| filter.shows_key(&service.key));
 
     Ok(Overview {

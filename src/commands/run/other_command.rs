@@ -18,12 +18,12 @@ pub(super) fn warn_if_job_needs_resolving(
     let Some(state) = declared.schedules.into_iter().next() else {
         return Ok(());
     };
-    if state.job.is_own_command(who) {
+    if state.is_own_command(who) {
         return Ok(());
     }
 
     let holders = session.rows(key)?;
-    if state.with_holders(&holders).job.needs_resolving(&holders) {
+    if state.with_holders(&holders).needs_resolving(&holders) {
         session.console.warn(&format_args!(
             "this is not the command of the scheduled job \"{key}\", so the job's problem \
              remains; if its work is now done, run '{} --reason TEXT'",

@@ -7,7 +7,7 @@ use anyhow::Error;
 
 use super::Session;
 use crate::lock::{self, Ends, Entry, Holder, Key, Kind, Query, Token};
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 use crate::system::clock;
 
 impl Session {
@@ -21,19 +21,16 @@ impl Session {
 
     /// Returns the schedule state of a key, or of all keys. Only for overdue jobs does this also
     /// read the run in progress.
-    pub(in crate::commands) fn schedules(
-        &mut self,
-        key: Option<&Key>,
-    ) -> Result<Vec<ScheduleState>, Error> {
+    pub(in crate::commands) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Job>, Error> {
         let schedules = self.ask(|store| store.schedules(key))?;
         let overdue: Vec<Key> = schedules
             .iter()
-            .filter(|state| state.job.is_overdue())
-            .map(|state| state.job.key().clone())
+            .filter(|state| state.is_overdue())
+            .map(|state| state.key.clone())
             .collect();
         let rows = self.rows_by_key(&overdue)?;
 
-        let with_holders = |state: ScheduleState| match rows.get(state.job.key()) {
+        let with_holders = |state: Job| match rows.get(&state.key) {
             Some(rows) => state.with_holders(rows),
             None => state,
         };

@@ -78,7 +78,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
 
     let now = clock::host_time();
     for schedule in &overview.schedules {
-        let diagnosis = diagnoses.get(schedule.job.key());
+        let diagnosis = diagnoses.get(&schedule.key);
         let row = Diagnosed::new(ScheduleJson::new(schedule, now), diagnosis);
         output::print(&array.format_element(&row)?)?;
     }

@@ -121,7 +121,7 @@ fn last_success(
     };
     let is_recent = overview
         .schedule_of(key)
-        .is_some_and(|state| run.end_time() >= Some(state.job.now - max_age));
+        .is_some_and(|state| run.end_time() >= Some(state.now - max_age));
     Ok(if is_recent {
         SuccessAge::Recent(run.end_time())
     } else {

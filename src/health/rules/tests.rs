@@ -5,10 +5,10 @@ use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, Owner, Token, Waiter};
 use crate::output::text::format_time_with_zone;
-use crate::schedule::{
-    self, CheckIn, DeclaredJob, Declarer, Every, JobEndCause, ScheduledStart, Stage,
-};
+use crate::records::change_job;
+use crate::schedule::{CheckIn, DeclaredJob, Declarer, Every, JobEndCause, ScheduledStart, Stage};
 use crate::store::RunContext;
+use crate::store::check_out;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// 08:00 UTC.
@@ -113,12 +113,15 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                         waited: Duration::ZERO,
                         stage: Stage::Arriving,
                     };
-                    call.apply(&mut noted, now(ago(age)));
+                    change_job(&mut noted, &key, now(ago(age)), |job, holders| {
+                        job.check_in(&call, holders)
+                    });
                 }
             }
-            "resolved" => {
-                schedule::resolve(&mut noted, "ann", "by hand", now(ago(age))).expect("no run")
-            }
+            "resolved" => change_job(&mut noted, &key, now(ago(age)), |job, holders| {
+                job.resolve(holders, "ann", "by hand")
+            })
+            .expect("no run"),
             "rescheduled" => {
                 let job = DeclaredJob {
                     command: None,
@@ -130,7 +133,9 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     at_most_once: false,
                 };
                 let crontab = Declarer::new("", "deploy", "web-2".into());
-                schedule::declare(&mut noted, &key, &[job], &crontab, now(ago(age)));
+                change_job(&mut noted, &key, now(ago(age)), |stored, holders| {
+                    stored.declare(holders, &[job], &crontab)
+                });
             }
             "no-history" => entries.clear(),
             "refused" => refused_at = Some(StoreTime::from_unix_millis(ago(age))),
@@ -150,7 +155,9 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                         waited: Duration::ZERO,
                         stage: Stage::Granted(run.grant.token),
                     };
-                    call.apply(&mut noted, now(ago(run.held)));
+                    change_job(&mut noted, &key, now(ago(run.held)), |job, holders| {
+                        job.check_in(&call, holders)
+                    });
                 }
             }
             "slot" => overview.rows.push(Holder {
@@ -198,18 +205,20 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                             waited: Duration::ZERO,
                             stage: Stage::Granted(entry.grant.token),
                         };
-                        call.apply(&mut noted, now(ago(age)));
+                        change_job(&mut noted, &key, now(ago(age)), |job, holders| {
+                            job.check_in(&call, holders)
+                        });
                     }
                     if run == "stopped" {
                         start.end_cause = JobEndCause::Interrupted;
                     }
-                    schedule::record_run_end(&mut noted, &entry, &start, now(ago(age)));
+                    check_out::record_run_end(&mut noted, &entry, &start, now(ago(age)));
                 }
                 entries.push(entry);
             }
         }
     }
-    let schedule = ScheduleState::from_rows(&noted, now(NOW));
+    let schedule = Job::from_rows(&noted, now(NOW));
     let schedule = schedule.map(|state| state.with_holders(overview.rows_of(&key)));
     overview.schedules.extend(schedule);
     let successes: Vec<_> = entries

@@ -305,7 +305,7 @@ impl Acquisition {
                 self.queue.yield_again();
                 self.on_store_error(error, now)
             }
-            Reply::CheckedIn(Ok(schedule)) => self.on_checked_in(*schedule, now),
+            Reply::CheckedIn(Ok(answer)) => self.on_checked_in(*answer, now),
             Reply::MarkChecked(Ok(mark)) => self.on_mark_checked(mark, now),
             Reply::UnreportedRun(Ok(lease_left)) => self.on_unreported_run(lease_left, now),
             Reply::Looked(Err(error))

@@ -5,9 +5,8 @@ use super::parts::Pending;
 use super::{AcquireEvent, Acquisition, NextCall, Refusal, Step, WaitLimit, backoff};
 use crate::lease::call::Call;
 use crate::lock::{Grant, Holder, State};
-use crate::schedule::{
-    CheckIn, CheckedIn, Remarks, ScheduleState, ScheduledStart, SkipReason, Stage,
-};
+use crate::records::Job;
+use crate::schedule::{CheckIn, CheckedIn, Remarks, ScheduledStart, SkipReason, Stage};
 use crate::system::clock::Tick;
 
 impl Acquisition {
@@ -90,21 +89,19 @@ impl Acquisition {
         self.call_store(Call::CheckIn(Box::new(check_in)), now)
     }
 
-    pub(super) fn on_checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
+    pub(super) fn on_checked_in(&mut self, answer: CheckedIn, now: Tick) -> Step {
         if self.aborted.is_some() {
             return self.end_after_abort(now);
         }
-        let Some(answer) = schedule.answer.take() else {
-            return self.end_after_abort(now);
-        };
         let CheckedIn {
+            job,
             start,
             holders,
             skip_reason,
             lets_others_go_first,
             polls,
             remarks,
-        } = *answer;
+        } = answer;
 
         self.store_contact.note_success();
         self.check_ins.update_remarks(remarks);
@@ -122,7 +119,7 @@ impl Acquisition {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
                 self.clean_up_and_end(Refusal::Skipped(skip_reason, holders), now)
             }
-            (None, _) if polls && !self.is_wait_over(now) => self.stand_by(&schedule, holders, now),
+            (None, _) if polls && !self.is_wait_over(now) => self.stand_by(&job, holders, now),
             (None | Some(Pending::Attempt(_)), _) => {
                 self.check_ins.allow_attempts();
                 // These successes are for earlier due times, and so no obstacle.
@@ -137,7 +134,7 @@ impl Acquisition {
             }
             (Some(Pending::Rows(rows)), _) => {
                 let waited = self.time_waited_at_last_read();
-                let skip_reason = schedule.job.skip_reason(&start, &rows, waited);
+                let skip_reason = job.skip_reason(&start, &rows, waited);
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
         }
@@ -175,14 +172,10 @@ impl Acquisition {
     }
 
     /// Pauses outside the queue, which has enough hosts to take over.
-    fn stand_by(&mut self, schedule: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
+    fn stand_by(&mut self, job: &Job, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let pause = backoff::standby_poll_interval(
-            now - self.started,
-            age,
-            schedule.job.records.last_duration(),
-        );
+        let pause = backoff::standby_poll_interval(now - self.started, age, job.last_duration());
         let until = now + self.rng.jitter(pause);
 
         self.check_ins.begin_polling();

@@ -10,19 +10,22 @@ use std::time::Duration;
 
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
-use crate::records::coverage::{LongRun, Maintenance, Overrun, ReplacedLine};
-use crate::records::journal::{
-    CommandDifference, Declaration, DueRecord, Journal, Missed, RunRecord, WrongClock,
+use crate::records::coverage::{Coverage, LongRun, Maintenance, Overrun, ReplacedLine};
+use crate::records::format::codec::{self, JobRecord};
+use crate::records::format::journal::Journal;
+use crate::records::format::repeats::Repeats;
+use crate::records::last_result::LastResult;
+use crate::records::moves::Moves;
+use crate::records::origins::{
+    DoubleStart, Origins, RunOrigin, WatchList, WatchedMachine, WatchedStart,
 };
-use crate::records::note::ScheduleNote;
-use crate::records::origins::{DoubleStart, RunOrigin, WatchList, WatchedMachine, WatchedStart};
-use crate::records::repeats::{BegunRun, Restart};
 use crate::records::roster::{Roster, RosterEntry, RunLimits, SeenLine};
-use crate::records::variants::{Suspicion, Variant};
+use crate::records::variants::{Suspicion, Variant, Variants};
+use crate::records::{
+    BegunRun, CommandDifference, Declaration, DueRecord, Missed, Restart, RunRecord, WrongClock,
+};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
-use crate::records::{Coverage, Origin, Origins, Variants};
-use crate::records::{JobIdentity, JobRecords, ScheduleRow, Stamp};
-use crate::records::{Moves, Repeats, Resolution};
+use crate::records::{Job, JobIdentity, Origin, OverdueEdit, Resolution, Stamp, change_job};
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::{Clock, HostTime, Moment};
 
@@ -74,14 +77,10 @@ fn assert_journal(columns: Columns<'_>, journal: Journal) {
     let stored = Rows::from([schedule.clone(), row(65533, columns)]);
     assert_eq!(Journal::read(&stored), journal);
 
+    // The way through a `Job` loses nothing.
+    let job = Job::from_rows(&stored, NOW).expect("a job");
     let mut written = Rows::from([schedule]);
-    // Writing raises the revision.
-    let revision = journal.revision - 1;
-    Journal {
-        revision,
-        ..journal
-    }
-    .write(&mut written, NOW);
+    change_job(&mut written, &key(), NOW, |empty, _| *empty = job);
     assert_stored(&written, row(65533, columns));
 }
 
@@ -180,7 +179,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
         stamp: night(at),
         host: host.into(),
         delay,
-        starts,
+        queue_places_taken: starts,
         ..DueRecord::default()
     };
     let journal = Journal {
@@ -190,17 +189,17 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
         last_due: Some(time(1799193600000)),
         dues: vec![
             DueRecord {
-                done: true,
+                is_done: true,
                 ..record(time(1798934400000), "web-1", 1000, 1)
             },
             DueRecord {
-                deaths: 1,
-                done: true,
-                dropped: vec![time(1799204400000)],
+                earlier_interruptions: 1,
+                is_done: true,
+                dropped_starts: vec![time(1799204400000)],
                 ..record(time(1799193600000), "web-2", 2000, 2)
             },
             DueRecord {
-                manual: true,
+                is_first_start_intended: true,
                 ..record(time(1799280000000), "web-1", 0, 3)
             },
         ],
@@ -259,8 +258,8 @@ fn journal_with_a_schema_and_a_wrong_clock() {
         host: host.into(),
         delay,
         skew,
-        starts: 1,
-        done: true,
+        queue_places_taken: 1,
+        is_done: true,
         ..DueRecord::default()
     };
     let journal = Journal {
@@ -371,15 +370,15 @@ fn stamps_of_due_times() {
 fn notes_of_a_schedule() {
     let before_any_run = r#"{"token":0,"due":null,"done":false,"failures":0,"attended":false,"took":null,"failed_at":null}"#;
     let after_a_success = r#"{"token":1798797601048583,"due":{"at":1799283600000,"until":1799326800000,"line":1505276350},"done":true,"failures":0,"attended":false,"took":4,"failed_at":null}"#;
-    let success = ScheduleNote {
+    let success = LastResult {
         token: 1798797601048583,
         due: Some(night(time(1799283600000))),
         done: true,
         took: Some(4),
-        ..ScheduleNote::default()
+        ..LastResult::default()
     };
     let after_failures = r#"{"token":1798711201048583,"due":{"at":1799280000000,"until":1799323200000,"line":1505276350},"done":false,"failures":1,"attended":true,"took":5,"failed_at":1799280300000,"on":"web-2","exit":3}"#;
-    let failure = ScheduleNote {
+    let failure = LastResult {
         token: 1798711201048583,
         due: Some(night(time(1799280000000))),
         done: false,
@@ -392,18 +391,19 @@ fn notes_of_a_schedule() {
         began: None,
     };
     for (text, note) in [
-        (before_any_run, ScheduleNote::default()),
+        (before_any_run, LastResult::default()),
         (after_a_success, success),
         (after_failures, failure),
     ] {
         let stored = Rows::from([row(65534, ["", "", "", text])]);
-        let read = ScheduleRow::read(&stored).expect("a schedule");
-        assert_eq!(read.note(), note);
+        let read = Job::from_rows(&stored, NOW).expect("a schedule");
+        assert_eq!(read.runs.result, note);
 
-        let mut schedule = ScheduleRow::before_any_run(&key(), NOW);
-        schedule.set_note(note);
         let mut written = Rows::new();
-        schedule.write(&mut written);
+        change_job(&mut written, &key(), NOW, |job, _| {
+            job.is_known = true;
+            job.runs.result = note;
+        });
         assert_stored(&written, row(65534, ["", "", "", text]));
     }
 }
@@ -496,19 +496,14 @@ fn slots_of_shared_holders() {
 
 /// Checks a record that needs a schedule beside it.
 #[track_caller]
-fn assert_record<T: PartialEq + std::fmt::Debug>(
-    slot: u16,
-    json: &str,
-    record: &T,
-    read: fn(&Rows) -> T,
-    write: fn(T, &mut Rows, Now),
-) {
-    let mut rows = Rows::new();
-    ScheduleRow::before_any_run(&key(), NOW).write(&mut rows);
+fn assert_record<T: JobRecord + std::fmt::Debug>(slot: u16, json: &str, record: &T) {
+    let mut rows = Rows::from([row(65534, [""; 4])]);
     let mut written = rows.clone();
     rows.extend([row(slot, [json, "", "", ""])]);
-    assert_eq!(read(&rows), *record);
-    write(read(&rows), &mut written, NOW);
+    assert_eq!(T::read(&rows), *record);
+
+    let job = Job::from_rows(&rows, NOW).expect("a job");
+    change_job(&mut written, &key(), NOW, |empty, _| *empty = job);
     let Claimant {
         host,
         user,
@@ -556,7 +551,7 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
         r#""watch":{"due":1,"machines":[{"m":2,"s":[3,4,5],"d":true}],"other":null},"#,
         r#""clash":{"due":1,"commands":[2,3],"repeated":true},"out_of_tries":1}"#,
     );
-    assert_record(59999, json, &origins, Origins::read, Origins::write);
+    assert_record(59999, json, &origins);
 }
 
 #[test]
@@ -585,7 +580,7 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
         r#""missed":{"count":1,"first":5,"last":5,"total":0}}],"token":6,"#,
         r#""overrun":{"count":7,"ended":8,"open":9}}"#,
     );
-    assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
+    assert_record(59998, json, &coverage);
 }
 
 #[test]
@@ -616,7 +611,7 @@ fn the_variants_have_their_due_times_and_who_has_been_notified() {
         r#"{"id":0,"command":"","host":""},{"id":0,"command":"","host":""}],"#,
         r#""count":2,"first":3,"last":4,"printed":5,"told_to":[6]}}"#,
     );
-    assert_record(59997, json, &variants, Variants::read, Variants::write);
+    assert_record(59997, json, &variants);
 }
 
 #[test]
@@ -635,7 +630,7 @@ fn the_coverage_has_the_longest_run_and_the_last_maintenance() {
     };
     let json =
         r#"{"long_run":{"took":1,"ended":2},"maintenance":{"from":3,"until":4,"reporter":5}}"#;
-    assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
+    assert_record(59998, json, &coverage);
 }
 
 #[test]
@@ -676,7 +671,7 @@ fn repeats_with_a_fast_clock_a_preferred_host_and_an_edit() {
     let repeats = Repeats {
         ahead: Some((time(1), time(2))),
         preferred: Some("web-1".into()),
-        edit: Some(crate::records::repeats::OverdueEdit {
+        edit: Some(OverdueEdit {
             at: time(4),
             missed: Missed::single(time(3)),
         }),
@@ -686,7 +681,7 @@ fn repeats_with_a_fast_clock_a_preferred_host_and_an_edit() {
         r#"{"ahead":[1,2],"preferred":"web-1","#,
         r#""edit":{"at":4,"missed":{"count":1,"first":3,"last":3,"total":0}}}"#
     );
-    assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+    assert_record(59996, json, &repeats);
 }
 
 #[test]
@@ -697,12 +692,12 @@ fn repeats_with_a_catch_up_and_no_order_of_hosts() {
         ..Repeats::default()
     };
     let json = r#"{"preferred":"","catch_up":7}"#;
-    assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+    assert_record(59996, json, &repeats);
 }
 
 #[test]
 fn repeats_with_the_skipped_start_that_only_0_4_0_reads() {
-    let repeats: Repeats = crate::records::codec::decode(r#"{"wait":5,"skipped":7}"#);
+    let repeats: Repeats = codec::decode(r#"{"wait":5,"skipped":7}"#);
     assert_eq!(repeats.wait, Some(5));
 }
 
@@ -714,7 +709,7 @@ fn moves_of_a_job() {
         updated: Some(time(9)),
     };
     let json = r#"{"declared":[1505276350],"replaced":[[4026929240,7]],"updated":9}"#;
-    assert_record(59992, json, &moves, Moves::read, Moves::write);
+    assert_record(59992, json, &moves);
 }
 
 #[test]
@@ -729,7 +724,7 @@ fn a_skipped_due_time_is_in_the_coverage_and_then_in_the_ledger() {
         ..Coverage::default()
     };
     let json = r#"{"overrun":{"count":1,"ended":3,"open":null,"skipped":2}}"#;
-    assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
+    assert_record(59998, json, &coverage);
     let mut entry = LedgerEntry::default();
     entry.set_last_unserved_due(Some(time(2)));
     let json = serde_json::to_string(&entry.without_stale_time()).expect("JSON");
@@ -743,7 +738,7 @@ fn repeats_of_a_job_with_at_most_once() {
         ..Repeats::default()
     };
     let json = r#"{"at_most_once":true}"#;
-    assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+    assert_record(59996, json, &repeats);
 }
 
 #[test]
@@ -787,7 +782,7 @@ fn resolution_counts_until_the_next_success() {
     let record = row(59995, [text, "", "", ""]);
     let read = |last_host| {
         let rows = Rows::from([row(65534, [last_host, "", "", ""]), record.clone()]);
-        Resolution::read(&ScheduleRow::read(&rows).expect("a schedule"), &rows)
+        Job::from_rows(&rows, NOW).expect("a job").done.resolution
     };
     assert_eq!(read("(resolved)").as_ref(), Some(&resolution));
     assert_eq!(read("web-2"), None);
@@ -805,8 +800,7 @@ fn roster_has_ages_in_minutes_and_a_shared_list_of_schedules() {
         first: ago(first),
         last: ago(last),
     };
-    let mut roster = Roster::default();
-    roster.entries = vec![
+    let entries = vec![
         RosterEntry {
             host: "web-1".into(),
             user: "deploy".into(),
@@ -832,14 +826,16 @@ fn roster_has_ages_in_minutes_and_a_shared_list_of_schedules() {
             lines: vec![line("0 2 * * *", 1440, 1440)],
         },
     ];
+    let mut roster = Roster {
+        entries,
+        notices: Vec::new(),
+    };
     assert!(roster.add_notice(4_026_929_240, ago(-5), ago(0)));
 
     let record = row(59993, [text, "", "", ""]);
     let mut written = Rows::from([row(65534, [""; 4])]);
-    let schedule = ScheduleRow::read(&written).expect("a schedule");
-    let records = JobRecords::read(&schedule, &written, NOW);
     let stored = Rows::from([row(65534, [""; 4]), record.clone()]);
-    assert_eq!(Roster::read(&stored, &records), roster);
-    roster.write(&mut written, NOW);
+    assert_eq!(Roster::read(&stored, 0), roster);
+    roster.write(&mut written, 0, NOW);
     assert_stored(&written, record);
 }

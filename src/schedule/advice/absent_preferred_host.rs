@@ -9,13 +9,14 @@ impl Observer<'_> {
     /// run.
     pub(super) fn note_absent_preferred_host(&mut self, start: &ScheduledStart) {
         // A takeover does not show which host got the lock first.
-        if self.job.records.run_for(start).is_some() {
+        if self.job.run_for(start).is_some() {
             return;
         }
         let policy = &start.policy;
         let is_behind = policy.preference.is_some();
         let first_host = policy.host_order.preferred_host().filter(|_| is_behind);
-        self.evidence
+        self.job
+            .evidence
             .origins
             .set_absent_preferred_host(first_host, start.due_at);
     }
@@ -23,6 +24,6 @@ impl Observer<'_> {
 
 impl<'a> Advice<'a> {
     pub(crate) fn absent_preferred_host(&self) -> Option<&'a AbsentPreferredHost> {
-        self.evidence.origins.absent_preferred_host()
+        self.job.evidence.origins.absent_preferred_host.as_ref()
     }
 }

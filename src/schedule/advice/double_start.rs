@@ -74,11 +74,11 @@ impl Observer<'_> {
             _ => self.find_two_commands_on_machine(pair)?,
         };
 
-        let double_start = match self.evidence.origins.double_start() {
+        let double_start = match self.job.evidence.origins.double_start {
             Some(last) if last.due == run.due => last,
             last => {
                 let repeated = last.is_some_and(|last| {
-                    self.job.records.is_previous_due_time(last.due, start)
+                    self.job.is_previous_due_time(last.due, start)
                         && !commands.may_be_one_job(&run.job, &last)
                 });
                 DoubleStart {
@@ -88,7 +88,7 @@ impl Observer<'_> {
                 }
             }
         };
-        self.evidence.origins.set_double_start(double_start);
+        self.job.evidence.origins.double_start = Some(double_start);
 
         let cannot_wait = start.has_period_over_a_day()
             && !commands.may_be_one_job(&run.job, &DoubleStart::default());
@@ -105,16 +105,18 @@ impl Observer<'_> {
         let differs = may_differ || !pair.has_same_command();
         let first_start = self.record_start_on_machine(pair, differs)?;
 
-        let origins = &mut self.evidence.origins;
+        let origins = &mut self.job.evidence.origins;
         // A job with another id is the clearer example.
         let is_clearer = origins
-            .skipped_job()
+            .watch
+            .other
+            .as_ref()
             .is_none_or(|known| known.id == run.job.id && start.identity.job.id != run.job.id);
         if differs && is_clearer {
-            origins.set_skipped_job(start.identity.job.clone());
+            origins.watch.other = Some(start.identity.job.clone());
         }
 
-        let other_job = match origins.skipped_job() {
+        let other_job = match origins.watch.other.as_ref() {
             Some(known) if !differs || known.host == start.host() => known,
             _ => &start.identity.job,
         };

@@ -32,7 +32,7 @@ impl Observer<'_> {
             .is_none_or(|pair| !pair.has_same_host());
         let has_other_zone = start.names_zone && is_other_host && start.is_punctual_in_any_zone();
         // The time at which a person has run an interval job says nothing about its scheduler.
-        let last_run = self.job.records.last_run();
+        let last_run = self.job.last_run();
         let follows_person = start.is_interval() && last_run.is_some_and(|run| run.is_manual);
         if start.is_on_time() || has_other_zone || follows_person {
             return None;
@@ -50,8 +50,8 @@ impl Observer<'_> {
             return None;
         }
 
-        let record = self.job.records.due_record_or_add(start);
-        let last = record.dropped_starts().last().copied();
+        let record = self.job.due_record_or_add(start);
+        let last = record.dropped_starts.last().copied();
         // A repeated call finds its own invocation recorded, and gets the same answer again.
         if last != Some(start.started) {
             // Of the hosts that start at the same tick, record only the first.
@@ -60,11 +60,11 @@ impl Observer<'_> {
             }
             record.add_dropped_start(start.started);
         }
-        let is_first_of_due_time = record.dropped_starts().len() == 1;
+        let is_first_of_due_time = record.dropped_starts.len() == 1;
 
         // One report for each due time is enough. But if all invocations would be on time at
         // another offset from UTC, the scheduler meant each of them to run, so each is reported.
-        let mismatch = self.advice().describe_starts(start.calendar());
+        let mismatch = self.job.advice().describe_starts(start.calendar());
         let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
     }
@@ -92,11 +92,11 @@ impl Observer<'_> {
     /// each start once, each within the pause of the last run, cannot cause that. Pods with a new name
     /// for each invocation can.
     fn runs_too_often(&self, start: &ScheduledStart) -> bool {
-        let records = self.job.records.due_times();
+        let records = &self.job.due_times;
         let mut newest_first = records
             .iter()
             .rev()
-            .filter(|record| !record.is_first_start_intended())
+            .filter(|record| !record.is_first_start_intended)
             .map(|record| record.stamp.at);
         let Some(last) = newest_first.next() else {
             return false;
@@ -111,7 +111,7 @@ impl Observer<'_> {
     /// Returns the time between the invocation that ran the job for this due time and this one.
     fn time_since_serving_start(&self, start: &ScheduledStart, holders: &[Holder]) -> Duration {
         if !start.is_interval()
-            && let Some(run) = self.job.records.run_for(start)
+            && let Some(run) = self.job.run_for(start)
         {
             return start.started.since(run.started);
         }
@@ -120,7 +120,7 @@ impl Observer<'_> {
         match renewing_run(holders) {
             Some(run) => run.held,
             None => {
-                let last_duration = self.job.records.last_duration().unwrap_or_default();
+                let last_duration = self.job.last_duration().unwrap_or_default();
                 self.job.time_since_done_or_created() + last_duration
             }
         }
@@ -136,25 +136,22 @@ fn started_together(start: &ScheduledStart, earlier_start: HostTime) -> bool {
 mod tests {
     use super::*;
     use crate::lock::Token;
-    use crate::records::JobRecords;
     use crate::schedule::Trigger;
     use crate::schedule::decision::due::HOUR;
     use crate::schedule::fixtures::{TestKey, at, hourly, now, start};
     use crate::schedule::{Every, Stage};
 
     fn dropped(key: &TestKey) -> Vec<HostTime> {
-        key.state(119).job.records.due_times()[0]
-            .dropped_starts()
-            .to_vec()
+        key.state(119).due_times[0].dropped_starts.to_vec()
     }
 
     #[test]
     fn an_invocation_that_takes_over_no_longer_counts_as_dropped() {
         let mut key = TestKey::default();
         key.arrive(&hourly(60));
-        JobRecords::update(&mut key.rows, now(90), |records| {
+        key.change(now(90), |records| {
             for minute in [80, 90] {
-                records.due_times_mut()[0].add_dropped_start(at(minute));
+                records.due_times[0].add_dropped_start(at(minute));
             }
         });
         key.check_in(&hourly(90), Stage::Granted(Token(1)), 90);
@@ -186,7 +183,7 @@ mod tests {
             let mut state = key.state(80);
             let mut start = ScheduledStart::starting_at(Every::Interval(HOUR), at(80));
             start.identity.job.host = "web-1".to_owned();
-            let mut observer = Observer::new(&mut state.job, &mut state.evidence);
+            let mut observer = Observer { job: &mut state };
             let lease = crate::schedule::fixtures::lease(1, 20);
             observer.check_start_time(&start, &[lease]).is_some()
         };
@@ -237,7 +234,7 @@ mod tests {
                 return false;
             }
             let mut state = key.state(minute);
-            let mut observer = Observer::new(&mut state.job, &mut state.evidence);
+            let mut observer = Observer { job: &mut state };
             observer.check_start_time(&start, &[]).is_some()
         })
     }

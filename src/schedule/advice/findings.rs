@@ -3,7 +3,7 @@
 
 use super::evidence::Advice;
 use super::remarks::Mismatch;
-use crate::records::journal::CommandDifference;
+use crate::records::CommandDifference;
 
 impl<'a> Advice<'a> {
     /// Returns the most important mismatch that has recurred or is current.
@@ -22,16 +22,12 @@ impl<'a> Advice<'a> {
 
     /// Returns whether any recorded invocation has agreed with the store about the time.
     pub(super) fn is_store_clock_confirmed(&self) -> bool {
-        self.job
-            .records
-            .due_times()
-            .iter()
-            .any(|record| record.skew == 0)
+        self.job.due_times.iter().any(|record| record.skew == 0)
     }
 
     /// Names the host with the wrong clock, unless the store may be the one that is wrong.
     fn clock_mismatch(&self) -> Option<Mismatch> {
-        let clock = self.job.wrong_clock()?;
+        let clock = self.job.recent_wrong_clock()?;
         if !self.is_store_clock_confirmed() {
             return None;
         }
@@ -44,7 +40,7 @@ impl<'a> Advice<'a> {
     /// Like [`Self::clock_mismatch`], but only if the host has started the job within the last two
     /// periods.
     fn current_clock_mismatch(&self) -> Option<Mismatch> {
-        let clock = self.job.wrong_clock()?;
+        let clock = self.job.recent_wrong_clock()?;
         if self.job.now > clock.at + self.job.interval() * 2 {
             return None;
         }
@@ -54,8 +50,8 @@ impl<'a> Advice<'a> {
     /// Returns a difference of commands seen at one of the last two due times. The latest alone is not
     /// enough, because the other job may not have started yet.
     pub(super) fn current_command_difference(&self) -> Option<&'a CommandDifference> {
-        let difference = self.job.records.command_difference()?;
-        let mut last_two = self.job.records.due_times().iter().rev().take(2);
+        let difference = self.job.evidence.command_difference.as_ref()?;
+        let mut last_two = self.job.due_times.iter().rev().take(2);
         let is_current = last_two.any(|record| record.stamp.at == difference.last);
         is_current.then_some(difference)
     }

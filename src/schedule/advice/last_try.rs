@@ -2,7 +2,7 @@
 
 use super::evidence::Observer;
 use super::recent::in_same_cron_minute;
-use crate::records::journal::DueRecord;
+use crate::records::DueRecord;
 use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
 impl Observer<'_> {
@@ -14,11 +14,11 @@ impl Observer<'_> {
     /// So only the first invocation within the grace reports, and after the grace one invocation
     /// every half hour.
     pub(super) fn claim_out_of_tries_report(&mut self, start: &ScheduledStart) -> bool {
-        let Some(record) = self.job.records.due_record(start) else {
+        let Some(record) = self.job.due_record(start) else {
             return false;
         };
 
-        let last_run = self.job.records.run_for(start).map(|run| run.started);
+        let last_run = self.job.run_for(start).map(|run| run.started);
         if in_same_cron_minute(last_run.unwrap_or(record.first_started_at()), start.started) {
             return false;
         }
@@ -26,16 +26,14 @@ impl Observer<'_> {
         if self.is_out_of_tries_reported(start, record) {
             return false;
         }
-        self.evidence
-            .origins
-            .note_out_of_tries_reported(start.started);
+        self.job.evidence.origins.out_of_tries = Some(start.started);
         true
     }
 
     /// Returns whether another invocation's report is recent enough for this invocation to stay
     /// silent.
     fn is_out_of_tries_reported(&self, start: &ScheduledStart, record: &DueRecord) -> bool {
-        let Some(reported_at) = self.evidence.origins.out_of_tries_reported_at() else {
+        let Some(reported_at) = self.job.evidence.origins.out_of_tries else {
             return false;
         };
         // A repeated call finds its own invocation recorded, and gets the same answer again.

@@ -2,7 +2,7 @@
 //! invocation or `dblock status` prints, never whether the job runs.
 //!
 //! At each check-in, an [`Observer`] collects evidence, and returns the [`Remarks`] of that
-//! invocation. Whoever reads the job's state later gets the conclusions from [`Advice`]. These come
+//! invocation. Whoever reads the job's state later gets the conclusions from [`Advice`](evidence::Advice). These come
 //! in two grades: a [`Mismatch`] is certain, and a
 //! [`Suspicion`](crate::records::variants::Suspicion) is said once.
 //!
@@ -34,6 +34,5 @@ mod suspicion;
 mod tests;
 mod two_jobs;
 
-pub(crate) use evidence::Advice;
-pub(super) use evidence::{Evidence, Observer};
+pub(super) use evidence::Observer;
 pub(crate) use remarks::{Mismatch, Remarks, Warning};

@@ -91,15 +91,18 @@ impl Observer<'_> {
 
         // This invocation may have been recorded as dropped before it took over. Remove that
         // record.
-        if !self.job.records.has_begun(start, token)
-            && let Some(index) = self.job.records.due_record_index(start)
+        if !self.job.has_begun(start, token)
+            && let Some(index) = self.job.due_record_index(start)
         {
-            self.job.records.due_times_mut()[index].remove_dropped_start(start.started);
+            self.job.due_times[index]
+                .dropped_starts
+                .retain(|at| *at != start.started);
         }
 
         let identity = &start.identity;
         let line = start.stamp().line;
-        self.evidence
+        self.job
+            .evidence
             .origins
             .begin_run(identity.origin, &identity.job, line);
     }

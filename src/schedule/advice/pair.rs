@@ -63,8 +63,8 @@ impl Pair<'_> {
 impl Observer<'_> {
     /// Pairs an invocation with the last run, if that was for its due time.
     pub(super) fn pair_with_run<'a>(&self, start: &'a ScheduledStart) -> Option<Pair<'a>> {
-        let run = self.job.records.run_for(start)?;
-        let runner = self.evidence.origins.origin_of_run(&run.job);
+        let run = self.job.run_for(start)?;
+        let runner = self.job.evidence.origins.origin_of_run(&run.job);
         Some(Pair { start, run, runner })
     }
 
@@ -85,7 +85,7 @@ impl Observer<'_> {
             Difference::OtherId
         };
 
-        let origins = &mut self.evidence.origins;
+        let origins = &mut self.job.evidence.origins;
         origins.record_skipped_start(run.due, start.identity.origin?, start.started, difference)
     }
 
@@ -95,18 +95,15 @@ impl Observer<'_> {
         let Some(origin) = start.identity.origin else {
             return;
         };
-        let Some(earlier) = self.job.records.record_before(start) else {
+        let Some(earlier) = self.job.record_before(start) else {
             return;
         };
 
         let line = earlier.stamp.line;
         let is_soon_after =
             line != start.stamp().line && start.due_at.since(earlier.stamp.at) <= HOUR;
-        if is_soon_after && self.evidence.origins.has_run_on(line, origin.machine) {
-            self.job
-                .records
-                .due_record_or_add(start)
-                .set_first_start_intended(true);
+        if is_soon_after && self.job.evidence.origins.has_run_on(line, origin.machine) {
+            self.job.due_record_or_add(start).is_first_start_intended = true;
         }
     }
 }

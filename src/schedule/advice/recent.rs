@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use crate::records::JobRecords;
-use crate::records::journal::DueRecord;
+use crate::records::{DueRecord, Job};
 use crate::schedule::decision::due::{ScheduledStart, distance};
 use crate::system::moment::HostTime;
 
@@ -20,10 +19,10 @@ pub(super) fn in_same_cron_minute(one: HostTime, other: HostTime) -> bool {
     minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
-impl JobRecords {
+impl Job {
     /// Returns the record of the due time before this invocation's.
     pub(super) fn record_before(&self, start: &ScheduledStart) -> Option<&DueRecord> {
-        self.due_times()[..self.due_record_index(start)?].last()
+        self.due_times[..self.due_record_index(start)?].last()
     }
 
     /// Returns whether `due_time` directly precedes the due time of an invocation, either in the
@@ -32,11 +31,11 @@ impl JobRecords {
         let recorded = self.record_before(start).map(|record| record.stamp.at);
         recorded == Some(due_time) || start.previous == due_time
     }
+}
 
-    /// Returns whether a due time is among the last three. Three allows for one due time with no
-    /// invocation.
-    pub(super) fn is_recent_due_time(&self, due_time: HostTime) -> bool {
-        let mut last_three = self.due_times().iter().rev().take(3);
-        last_three.any(|record| record.stamp.at == due_time)
-    }
+/// Returns whether a due time is among the last three. Three allows for one due time with no
+/// invocation.
+pub(super) fn is_recent_due_time(records: &[DueRecord], due_time: HostTime) -> bool {
+    let mut last_three = records.iter().rev().take(3);
+    last_three.any(|record| record.stamp.at == due_time)
 }

@@ -2,8 +2,7 @@
 
 use super::evidence::Advice;
 use super::remarks::Mismatch;
-use crate::records::Stamp;
-use crate::records::journal::DueRecord;
+use crate::records::{DueRecord, Stamp};
 use crate::schedule::decision::due::{HOUR, default_grace};
 
 impl Advice<'_> {
@@ -11,7 +10,7 @@ impl Advice<'_> {
     /// of the last two runs. A single such run may be due to an edit or a change of time zone.
     pub(super) fn repeated_runs_mismatch(&self) -> Option<Mismatch> {
         // An interval has no due times to disagree about.
-        self.job.calendar.as_ref()?;
+        self.job.times.calendar.as_ref()?;
 
         let successes = self.scheduled_successes();
         let pairs = successes.windows(2);
@@ -31,12 +30,12 @@ impl Advice<'_> {
     /// (`is_first_start_intended`) or by a host with a wrong clock.
     fn scheduled_successes(&self) -> Vec<&DueRecord> {
         let store_is_right = self.is_store_clock_confirmed();
-        let records = self.job.records.due_times();
+        let records = &self.job.due_times;
         records
             .iter()
             .filter(|record| {
                 let has_wrong_clock = store_is_right && record.skew != 0;
-                record.is_done() && !record.is_first_start_intended() && !has_wrong_clock
+                record.is_done && !record.is_first_start_intended && !has_wrong_clock
             })
             .collect()
     }

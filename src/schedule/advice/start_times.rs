@@ -8,8 +8,7 @@ use jiff::tz::{Offset, TimeZone};
 
 use super::evidence::Advice;
 use super::remarks::Mismatch;
-use crate::records::journal::{DueRecord, keep_last};
-use crate::schedule::decision::calendar::Calendar;
+use crate::records::{Calendar, DueRecord, keep_last};
 use crate::schedule::decision::due::{DAY, HOUR, MINUTE};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -34,7 +33,7 @@ impl<'a> Advice<'a> {
     }
 
     fn describe_latest_starts(&self) -> Mismatch {
-        self.describe_starts(self.job.calendar.as_ref())
+        self.describe_starts(self.job.times.calendar.as_ref())
     }
 
     /// Returns whether the invocation times are a mismatch. Dropped invocations count as soon as
@@ -61,11 +60,11 @@ impl<'a> Advice<'a> {
 
     /// Returns the last `count` records of due times under the latest crontab line, oldest first.
     fn latest_records(&self, count: usize) -> Vec<&DueRecord> {
-        let Some(last) = self.job.records.due_times().last() else {
+        let Some(last) = self.job.due_times.last() else {
             return Vec::new();
         };
 
-        let mut records: Vec<_> = self.job.records.due_times().iter().collect();
+        let mut records: Vec<_> = self.job.due_times.iter().collect();
         records.retain(|record| record.stamp.line == last.stamp.line);
         keep_last(&mut records, count);
         records
@@ -74,7 +73,7 @@ impl<'a> Advice<'a> {
     /// Returns whether the first invocation of a due time came from the scheduler, and after the
     /// grace.
     fn is_late(&self, record: &DueRecord) -> bool {
-        !record.is_first_start_intended()
+        !record.is_first_start_intended
             && self
                 .job
                 .is_past_grace(record.stamp.at, record.first_started_at())
@@ -83,10 +82,9 @@ impl<'a> Advice<'a> {
     /// Returns the host and the time of the last recorded invocation that no success has followed.
     pub(crate) fn last_start(&self) -> Option<(&'a str, StoreTime)> {
         self.job
-            .records
-            .due_times()
+            .due_times
             .iter()
-            .filter(|record| !record.is_done() || !record.dropped_starts().is_empty())
+            .filter(|record| !record.is_done || !record.dropped_starts.is_empty())
             .map(|record| (&*record.host, record.last_start()))
             .max_by_key(|(_, at)| *at)
     }
@@ -94,7 +92,7 @@ impl<'a> Advice<'a> {
     /// Returns whether the last invocation was late, which may explain why the next has not come
     /// yet.
     pub(crate) fn was_started_late(&self) -> bool {
-        let last = self.job.records.due_times().last();
+        let last = self.job.due_times.last();
         last.is_some_and(|record| self.is_late(record))
     }
 
@@ -103,7 +101,7 @@ impl<'a> Advice<'a> {
         &self,
         span: RangeInclusive<StoreTime>,
     ) -> bool {
-        self.job.records.due_times().iter().any(|record| {
+        self.job.due_times.iter().any(|record| {
             span.contains(&record.stamp.at.taken_as_store_time()) && !self.is_late(record)
         })
     }
@@ -120,7 +118,7 @@ impl<'a> Advice<'a> {
             .iter()
             .all(|record| self.job.every().due_time_of(record.stamp.at) == record.stamp.at);
         // Manual runs and resolutions say nothing about the scheduler.
-        let are_by_people = second.is_first_start_intended() && third.is_first_start_intended();
+        let are_by_people = second.is_first_start_intended && third.is_first_start_intended;
 
         fit_calendar
             && !are_by_people
@@ -170,7 +168,7 @@ impl DueRecord {
     /// invocation counts as being at its due time.
     fn last_start(&self) -> StoreTime {
         let mut last = self.first_started_at().max(self.stamp.at);
-        if let Some(dropped) = self.dropped_starts().last() {
+        if let Some(dropped) = self.dropped_starts.last() {
             last = last.max(*dropped);
         }
         last.corrected_for(self.skew)
@@ -178,17 +176,15 @@ impl DueRecord {
 
     /// Returns the first invocation, unless a person made it, and then the dropped ones.
     fn starts_by_scheduler(&self) -> impl Iterator<Item = HostTime> {
-        let first = (!self.is_first_start_intended()).then(|| self.first_started_at());
-        first
-            .into_iter()
-            .chain(self.dropped_starts().iter().copied())
+        let first = (!self.is_first_start_intended).then(|| self.first_started_at());
+        first.into_iter().chain(self.dropped_starts.iter().copied())
     }
 }
 
 fn count_dropped(records: &[&DueRecord]) -> usize {
     records
         .iter()
-        .map(|record| record.dropped_starts().len())
+        .map(|record| record.dropped_starts.len())
         .sum()
 }
 
@@ -277,10 +273,10 @@ mod tests {
     #[test]
     fn the_invocations_before_a_change_of_the_times_are_not_rare() {
         let mut key = TestKey::with_successes(&[60, 120, 180]);
-        let mut row = crate::records::ScheduleRow::read(&key.rows).expect("a schedule");
-        row.set_times(HOUR, Some("CRON_TZ=UTC 20 * * * *".to_owned()));
-        row.write(&mut key.rows);
-        assert!(key.state(280).job.is_overdue());
+        key.change(crate::schedule::fixtures::now(180), |job| {
+            job.set_times(HOUR, Some("CRON_TZ=UTC 20 * * * *".to_owned()))
+        });
+        assert!(key.state(280).is_overdue());
         assert_eq!(key.state(280).advice().mismatch(), None);
     }
 

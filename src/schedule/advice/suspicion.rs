@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use super::evidence::{Advice, Observer};
-use super::recent::LONGEST_DEPLOYMENT;
+use super::recent::{LONGEST_DEPLOYMENT, is_recent_due_time};
 use crate::records::JobIdentity;
 use crate::records::variants::{Commands, Suspicion};
 use crate::schedule::decision::due::{DAY, HOUR, ScheduledStart};
@@ -51,7 +51,7 @@ impl Suspicion {
         // Two commands with different ids make a more convincing warning than two with the same id.
         // Once the warning has been printed, replacing the suspicion would only print it again.
         let has_better_examples =
-            !self.is_printed() && self.has_equal_ids() && !have_equal_ids(jobs);
+            self.printed.is_none() && self.has_equal_ids() && !have_equal_ids(jobs);
         let is_past_joining_period = due_time.since(self.first) > JOINING_PERIOD;
         let has_more_commands = command_count > self.count;
         has_better_examples || (is_past_joining_period && has_more_commands)
@@ -62,8 +62,8 @@ impl<'a> Advice<'a> {
     /// Returns the suspicion while hosts still invoke both commands. Once it is certain that they are
     /// two jobs, that is reported as a mismatch instead.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
-        let suspicion = self.evidence.variants.suspicion()?;
-        if !self.job.records.is_recent_due_time(suspicion.last)
+        let suspicion = self.job.evidence.variants.suspicion.as_ref()?;
+        if !is_recent_due_time(&self.job.due_times, suspicion.last)
             || self.two_jobs_mismatch().is_some()
         {
             return None;
@@ -100,7 +100,7 @@ impl Observer<'_> {
             Commands::Texts(_) => DAY,
         };
 
-        let variants = &mut self.evidence.variants;
+        let variants = &mut self.job.evidence.variants;
         let lasting_commands = variants
             .add(commands, due_time)
             .into_iter()
@@ -111,13 +111,14 @@ impl Observer<'_> {
         // suspicion about them.
         let suspects_different_ids = variants.has_different_ids()
             && variants
-                .suspicion()
+                .suspicion
+                .as_ref()
                 .is_some_and(|known| !known.has_equal_ids());
         let is_weaker_evidence = have_equal_ids(&jobs) && suspects_different_ids;
         if lasting_commands >= 2 && !is_weaker_evidence {
-            variants.drop_suspicion_if(|known| {
-                known.should_be_replaced(&jobs, lasting_commands, due_time)
-            });
+            variants
+                .suspicion
+                .take_if(|known| known.should_be_replaced(&jobs, lasting_commands, due_time));
             variants.raise_suspicion(jobs, lasting_commands, due_time);
         }
     }
@@ -125,23 +126,21 @@ impl Observer<'_> {
     /// Forgets the variants that no host invokes any more. Once the hosts have agreed for long
     /// enough, also drops the suspicion, unless it is about `jobs`.
     fn forget_old_variants(&mut self, due_time: HostTime, jobs: &[JobIdentity; 2]) {
-        let variants = &mut self.evidence.variants;
-        let records = &self.job.records;
+        let variants = &mut self.job.evidence.variants;
+        let is_recent = |due| is_recent_due_time(&self.job.due_times, due);
 
-        let still_differ = variants
-            .last_seen()
-            .is_some_and(|last| records.is_recent_due_time(last));
+        let still_differ = variants.last_seen().is_some_and(is_recent);
         let have_just_differed = variants
             .last_seen_with_different_id()
             .is_some_and(|last| due_time.since(last) < MIN_ABSENCE);
         let has_kept_any = variants.retain_recent_commands(|last| {
-            records.is_recent_due_time(last) || (still_differ && due_time.since(last) < MIN_ABSENCE)
+            is_recent(last) || (still_differ && due_time.since(last) < MIN_ABSENCE)
         });
 
         // Dropping the old suspicion lets `jobs` raise a new one, with a warning of its own.
         let have_agreed = !has_kept_any && !have_just_differed;
         if have_agreed {
-            variants.drop_suspicion_if(|known| {
+            variants.suspicion.take_if(|known| {
                 due_time.since(known.last) > MIN_AGREEMENT && !known.is_about(jobs)
             });
         }
@@ -152,10 +151,10 @@ impl Observer<'_> {
     pub(super) fn claim_suspicion_to_print(&mut self, start: &ScheduledStart) -> Option<Suspicion> {
         // No released version warns about commands that differ only in long numbers, such as an
         // address for each host. Keep it so, or an upgrade would make cron send mail.
-        if self.advice().suspicion()?.has_equal_ids() {
+        if self.job.advice().suspicion()?.has_equal_ids() {
             return None;
         }
-        self.evidence.variants.claim_printing(start.started)
+        self.job.evidence.variants.claim_printing(start.started)
     }
 }
 
@@ -167,7 +166,7 @@ fn have_equal_ids([one, other]: &[JobIdentity; 2]) -> bool {
 mod tests {
     use super::*;
     use crate::lock::Key;
-    use crate::records::{Origin, mark_suspicion_notified};
+    use crate::records::Origin;
     use crate::schedule::Warning;
     use crate::schedule::fixtures::{TestKey, now, start, start_of_any_line};
 
@@ -304,7 +303,9 @@ mod tests {
             [start("a", "run east", at), start("b", "run west", at)]
         });
         let [notified, other] = ["notified", "other"].map(|name| Key::from_store(name.into()));
-        mark_suspicion_notified(&mut key.rows, &notified, now(3000));
+        key.change(now(3000), |job| {
+            job.evidence.variants.mark_suspicion_notified(&notified)
+        });
         let state = key.state(3000);
         let suspicion = state.advice().suspicion().expect("a suspicion");
         assert!(!suspicion.is_unsent_to(&notified));

@@ -10,11 +10,9 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use crate::lock::Token;
-use crate::lock::rules::Rows;
-use crate::records::journal::CommandDifference;
-use crate::records::origins::{Difference, DoubleStart};
-use crate::records::variants::Commands;
-use crate::records::{JobIdentity, JobRecords, Origin, Origins, Variants};
+use crate::records::origins::{Difference, DoubleStart, Origins};
+use crate::records::variants::{Commands, Variants};
+use crate::records::{CommandDifference, Job, JobIdentity, Origin};
 use crate::schedule::decision::start::Trigger;
 use crate::schedule::fixtures::{TestKey, at, lease, now, start_of_any_line};
 use crate::schedule::{Every, ScheduledStart, SkipReason, Stage};
@@ -54,21 +52,17 @@ struct Forgery {
 }
 
 impl Forgery {
-    fn write(&self, rows: &mut Rows, minute: u32) {
-        self.origins.clone().write(rows, now(minute));
-        self.variants.clone().write(rows, now(minute));
-        JobRecords::update(rows, now(minute), |records| {
-            records.set_command_difference(self.difference.clone());
-            if let Some(record) = records.due_times_mut().last_mut() {
-                for at in record.dropped_starts().to_vec() {
-                    record.remove_dropped_start(at);
-                }
-                self.dropped
-                    .iter()
-                    .for_each(|at| record.add_dropped_start(*at));
-                record.set_first_start_intended(self.manual);
-            }
-        });
+    fn plant(&self, job: &mut Job) {
+        job.evidence.origins = self.origins.clone();
+        job.evidence.variants = self.variants.clone();
+        job.evidence.command_difference = self.difference.clone();
+        if let Some(record) = job.due_times.last_mut() {
+            record.dropped_starts.clear();
+            self.dropped
+                .iter()
+                .for_each(|at| record.add_dropped_start(*at));
+            record.is_first_start_intended = self.manual;
+        }
     }
 }
 
@@ -109,13 +103,13 @@ prop_compose! {
             origins.record_skipped_start(due, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
         }
         if let Some(job) = other {
-            origins.set_skipped_job(job);
+            origins.watch.other = Some(job);
         }
         if let Some((due, one, other, repeated)) = double_start {
-            origins.set_double_start(DoubleStart { due, commands: [one.command, other.command], repeated });
+            origins.double_start = Some(DoubleStart { due, commands: [one.command, other.command], repeated });
         }
         if let Some(started) = out_of_tries {
-            origins.note_out_of_tries_reported(started);
+            origins.out_of_tries = Some(started);
         }
         origins
     }
@@ -184,7 +178,7 @@ fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], StartDecisions)> {
     for (token, step) in (1..).zip(steps) {
         minute += step.pause;
         if is_forged {
-            step.forgery.write(&mut key.rows, minute);
+            key.change(now(minute), |job| step.forgery.plant(job));
         }
         let fields = LINES[step.line].unwrap_or("0 * * * *");
         let started = minute + step.clock_ahead;
@@ -198,15 +192,15 @@ fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], StartDecisions)> {
             start.trigger = Trigger::Terminal;
         }
 
-        let stored = crate::schedule::ScheduleState::from_rows(&key.rows, now(minute));
-        let on_arrival = stored.map_or(0, |state| state.job.records.due_times().len());
+        let stored = crate::records::Job::from_rows(&key.rows, now(minute));
+        let on_arrival = stored.map_or(0, |state| state.due_times.len());
         let arrived = key.check_in(&start, Stage::Arriving, minute);
-        let remembered = [on_arrival, key.state(minute).job.records.due_times().len()];
+        let remembered = [on_arrival, key.state(minute).due_times.len()];
         let granted = key.check_in(&arrived.start, Stage::Granted(Token(token)), minute);
         if let (None, Some(status)) = (&granted.skip_reason, step.status) {
             key.check_out(&lease(token, 0), status, &granted.start, minute);
         }
-        let is_overdue = key.state(minute + 30).job.is_overdue();
+        let is_overdue = key.state(minute + 30).is_overdue();
         let verdict = (
             granted.start.due_at,
             arrived.skip_reason,

@@ -16,9 +16,8 @@ use super::evidence::Observer;
 use super::pair::Pair;
 use super::recent::LONGEST_DEPLOYMENT;
 use super::remarks::Mismatch;
-use crate::records::JobIdentity;
-use crate::records::journal::{COMMAND_IDS_MAX, CommandDifference};
 use crate::records::variants::Suspicion;
+use crate::records::{COMMAND_IDS_MAX, CommandDifference, JobIdentity};
 use crate::schedule::decision::due::{MINUTE, ScheduledStart};
 use crate::schedule::decision::start::Trigger;
 
@@ -116,7 +115,7 @@ impl Observer<'_> {
         let is_reported_for_due_time = was_certain && difference.last == run.due;
         // A difference stores only a few ids, so an unknown id must not replace a proven
         // difference.
-        if !is_certain && self.advice().two_jobs_mismatch().is_some() {
+        if !is_certain && self.job.advice().two_jobs_mismatch().is_some() {
             return None;
         }
 
@@ -130,7 +129,7 @@ impl Observer<'_> {
             difference.jobs = Some(jobs.clone());
             mismatch = Some(Mismatch::Jobs(Box::new(jobs)));
         }
-        self.job.records.set_command_difference(Some(difference));
+        self.job.evidence.command_difference = Some(difference);
         mismatch
     }
 
@@ -138,12 +137,12 @@ impl Observer<'_> {
     fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
         let skipped = &pair.start.identity.job;
         let run = &pair.run;
-        let difference = self.job.records.command_difference()?;
+        let difference = self.job.evidence.command_difference.as_ref()?;
 
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
         // If hosts differ again after a pause, assume a new deployment.
-        let is_recent = self.advice().current_command_difference().is_some();
+        let is_recent = self.job.advice().current_command_difference().is_some();
         let comes_again = same_commands && (pair.has_same_host() || is_recent);
         (same_due_time || comes_again).then_some(difference)
     }
@@ -203,7 +202,7 @@ mod tests {
             "report --old",
             60
         ));
-        assert_eq!(key.state(60).job.records.command_difference(), None);
+        assert_eq!(key.state(60).evidence.command_difference.as_ref(), None);
     }
 
     #[test]

@@ -7,9 +7,8 @@
 use std::time::Duration;
 
 use super::due::{DAY, ScheduledStart, default_grace};
-use super::job::ScheduledJob;
 use crate::lock::millis;
-use crate::records::journal::WrongClock;
+use crate::records::{Job, WrongClock};
 
 /// The verdict on a host's clock. `skew` is its lead over the store's clock, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,13 +49,13 @@ impl HostClock {
     }
 }
 
-impl ScheduledJob {
+impl Job {
     /// Returns the last invocation whose clock disagreed with the store's, unless that was long
     /// ago.
-    pub(in crate::schedule) fn wrong_clock(&self) -> Option<&WrongClock> {
+    pub(in crate::schedule) fn recent_wrong_clock(&self) -> Option<&WrongClock> {
         let remembered_for = (self.interval() * 2).max(DAY);
-        self.records
-            .wrong_clock()
+        self.wrong_clock
+            .as_ref()
             .filter(|clock| self.now <= clock.at + remembered_for)
     }
 
@@ -75,7 +74,7 @@ impl ScheduledJob {
         if start.is_interval() || is_within(skew, tolerance) {
             // This invocation confirms the store's clock, so any host that disagreed with the store
             // is wrong.
-            let mut refuted = self.records.wrong_clock().cloned();
+            let mut refuted = self.wrong_clock.clone();
             if let Some(clock) = &mut refuted {
                 clock.refuted = true;
             }
@@ -84,7 +83,7 @@ impl ScheduledJob {
 
         // Without an earlier disagreement, the empty entry dates from 1970, so this invocation is
         // the first.
-        let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
+        let mut wrong_clock = self.recent_wrong_clock().cloned().unwrap_or_default();
         let is_proven_wrong =
             wrong_clock.refuted || self.has_other_host_confirmed_store_clock(start, tolerance);
 
@@ -111,7 +110,7 @@ impl ScheduledJob {
         start: &ScheduledStart,
         tolerance: Duration,
     ) -> bool {
-        self.records.due_times().iter().any(|record| {
+        self.due_times.iter().any(|record| {
             let is_other_host = record.host != start.host();
             let is_recent = is_within(
                 record.first_started_at().millis_ahead_of(self.now),
@@ -161,7 +160,7 @@ mod tests {
     fn the_clock_of_an_interval_job_does_not_matter() {
         let mut key = TestKey::default();
         key.check_in(&interval(600), Stage::Arriving, 60);
-        assert_eq!(key.state(60).job.records.wrong_clock(), None);
+        assert_eq!(key.state(60).wrong_clock.as_ref(), None);
     }
 
     #[test]

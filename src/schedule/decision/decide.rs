@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use super::clock::HostClock;
 use super::due::ScheduledStart;
-use super::job::ScheduledJob;
 use super::progress::is_key_taken;
 use super::skip_reason::SkipReason;
 use crate::lock::{Holder, Key, Token};
-use crate::records::journal::{DueRecord, WrongClock};
+use crate::records::{Job, WrongClock};
 
 /// How many invocations of one due time may ask for the key and wait in its queue. The others poll,
 /// so that a large fleet does not use up the store's connections.
@@ -74,11 +73,7 @@ impl Decision {
 }
 
 /// Decides whether an invocation runs the job. `holders` are the key's leases and blocks.
-pub(in crate::schedule) fn decide(
-    job: &ScheduledJob,
-    call: &CheckIn,
-    holders: &[Holder],
-) -> Decision {
+pub(in crate::schedule) fn decide(job: &Job, call: &CheckIn, holders: &[Holder]) -> Decision {
     let mut job = job.clone();
 
     // Which due time is this invocation for? That is decided on arrival, and later calls carry the
@@ -87,13 +82,11 @@ pub(in crate::schedule) fn decide(
     let mut clock = HostClock::Accepted;
     if call.stage == Stage::Arriving {
         start = job.choose_zone(start);
-        let wrong_clock;
-        (clock, wrong_clock) = job.judge_clock(&start, call.waited);
-        job.records.set_wrong_clock(wrong_clock);
+        (clock, job.wrong_clock) = job.judge_clock(&start, call.waited);
         start = clock.adjust(start);
     }
     // Once it is known, it counts even on a server of a quorum that lacks it.
-    start.admission.job_has_at_most_once |= job.records.has_at_most_once();
+    start.admission.job_has_at_most_once |= job.options.at_most_once;
     start.admission.last_due = job.last_success_before(&start);
     start
         .admission
@@ -110,17 +103,16 @@ pub(in crate::schedule) fn decide(
     let skip_reason = job.skip_reason(&start, in_the_way, call.waited);
     // A stamp reaches only half an interval, but a later invocation that skips belongs to that run too.
     let is_done = matches!(skip_reason, Some(SkipReason::Done { .. }));
-    if is_done && start.is_interval() && job.records.due_record(&start).is_none() {
-        start.admission.served_by = job.records.last_run().map(|run| run.due);
+    if is_done && start.is_interval() && job.due_record(&start).is_none() {
+        start.admission.served_by = job.last_run().map(|run| run.due);
     }
     // Even an invocation that skips for now may have to take over from a run that fails.
     let may_be_needed = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
 
     // Should it poll instead of asking for the key? An invocation by a person may always ask.
     let places_taken = job
-        .records
         .due_record(&start)
-        .map_or(0, DueRecord::queue_places_taken);
+        .map_or(0, |record| record.queue_places_taken);
     // The first places belong to the preferred hosts.
     let lets_others_go_first = may_be_needed
         && call.is_first()
@@ -139,6 +131,6 @@ pub(in crate::schedule) fn decide(
         polls,
         takes_queue_place: call.stage == Stage::Arriving && may_be_needed && has_queue_place,
         clock,
-        wrong_clock: job.records.wrong_clock().cloned(),
+        wrong_clock: job.wrong_clock,
     }
 }

@@ -8,9 +8,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::calendar::Calendar;
 use super::start::{Admission, RunPolicy, StartIdentity, Trigger};
-use crate::records::{JobEndCause, Stamp};
+use crate::records::{Calendar, JobEndCause, Stamp};
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 

@@ -1,11 +1,9 @@
 //! Which of a job's records belong to the due time of an invocation.
 
 use super::due::{ScheduledStart, distance};
-use super::job::ScheduledJob;
 use super::start::Trigger;
 use crate::lock::Token;
-use crate::records::journal::DueRecord;
-use crate::records::{JobRecords, Run, TriedDue};
+use crate::records::{DueRecord, Job, Run, TriedDue};
 
 impl DueRecord {
     /// Returns whether this is the record of an invocation's due time. A record made early by a
@@ -17,11 +15,11 @@ impl DueRecord {
     }
 }
 
-impl JobRecords {
+impl Job {
     /// Returns the record of an invocation's due time.
     pub(in crate::schedule) fn due_record(&self, start: &ScheduledStart) -> Option<&DueRecord> {
         self.due_record_index(start)
-            .map(|index| &self.due_times()[index])
+            .map(|index| &self.due_times[index])
     }
 
     /// Returns the record of an invocation's due time, and adds it if this invocation is the first.
@@ -30,21 +28,21 @@ impl JobRecords {
         start: &ScheduledStart,
     ) -> &mut DueRecord {
         let index = self.due_record_index(start).unwrap_or_else(|| {
-            let record = DueRecord::new(
-                start.stamp(),
-                start.host(),
-                start.started,
-                start.admission.skew,
-                start.trigger.is_manual(),
-            );
-            self.due_times_mut().push(record);
-            self.due_times().len() - 1
+            self.due_times.push(DueRecord {
+                stamp: start.stamp(),
+                host: start.host().to_owned(),
+                delay: start.started.millis_after(start.due_at),
+                skew: start.admission.skew,
+                is_first_start_intended: start.trigger.is_manual(),
+                ..DueRecord::default()
+            });
+            self.due_times.len() - 1
         });
-        &mut self.due_times_mut()[index]
+        &mut self.due_times[index]
     }
 
     pub(in crate::schedule) fn due_record_index(&self, start: &ScheduledStart) -> Option<usize> {
-        self.due_times()
+        self.due_times
             .iter()
             .rposition(|record| record.belongs_to(start))
     }
@@ -61,24 +59,13 @@ impl JobRecords {
         self.run_for(start).is_some_and(|run| token <= run.token)
     }
 
-    /// Stores an invocation's grace and UTC offset. Other hosts need both to tell when the job is
-    /// overdue.
-    pub(in crate::schedule) fn adopt_grace_and_offset(&mut self, start: &ScheduledStart) {
-        let offset = start
-            .calendar()
-            .and_then(|calendar| calendar.offset_of_unnamed_zone(start.next));
-        self.set_grace_and_offset(start.policy.grace, offset);
-    }
-}
-
-impl ScheduledJob {
     /// Returns the results of the runs for an invocation's due time, if no later due time has been
     /// tried.
     pub(in crate::schedule) fn tries_for_due_time(
         &self,
         start: &ScheduledStart,
     ) -> Option<TriedDue> {
-        let tried = self.records.last_tried_due()?;
+        let tried = self.last_tried_due()?;
         // An early run by a host with a fast clock does not count for a host whose clock is right.
         if tried.ran_ahead_of_time && start.admission.skew == 0 {
             return None;
@@ -88,7 +75,7 @@ impl ScheduledJob {
 
     /// Returns the runs without a success that count against an invocation's `--tries`.
     pub(in crate::schedule) fn failed_tries(&self, start: &ScheduledStart) -> Option<TriedDue> {
-        let tried = self.records.last_tried_due()?;
+        let tried = self.last_tried_due()?;
         // The stamp of an interval job's run in a terminal lasts only minutes, so that a trial does
         // not cost the scheduler its run. But the scheduler itself may have the terminal.
         let is_same_interval_in_terminal = start.trigger == Trigger::Terminal
@@ -108,7 +95,7 @@ mod tests {
 
     #[test]
     fn invocations_for_one_due_time_share_the_record_of_the_first() {
-        let mut records = without_starts().records;
+        let mut records = without_starts();
         records.due_record_or_add(&start("web-1", "report", 61));
         let record = records.due_record_or_add(&start("web-2", "report", 62));
         assert_eq!(record.host, "web-1");
@@ -120,7 +107,7 @@ mod tests {
     fn a_record_by_a_fast_clock_does_not_count_for_a_right_one() {
         let mut fast = hourly(120);
         fast.admission.skew = skew_of(60);
-        let mut records = without_starts().records;
+        let mut records = without_starts();
         records.due_record_or_add(&fast);
         assert!(records.due_record(&fast).is_some());
         assert_eq!(records.due_record(&hourly(120)), None);
@@ -134,7 +121,7 @@ mod tests {
         assert_eq!(job.runs_without_result(&first), 0);
         assert_eq!(job.runs_without_result(&second), 1);
         job.begin_run(&mut second, Token(2));
-        assert_eq!(job.records.due_times()[0].earlier_interruptions(), 1);
+        assert_eq!(job.due_times[0].earlier_interruptions, 1);
     }
 
     #[test]
@@ -142,9 +129,9 @@ mod tests {
         let mut job = without_starts();
         for (host, token) in [("web-2", 2), ("web-2", 2), ("web-1", 1)] {
             job.begin_run(&mut start(host, "report", 60), Token(token));
-            let run = job.records.last_run().expect("a run");
+            let run = job.last_run().expect("a run");
             assert_eq!((&*run.job.host, run.token), ("web-2", Token(2)));
-            assert_eq!(job.records.due_times()[0].earlier_interruptions(), 0);
+            assert_eq!(job.due_times[0].earlier_interruptions, 0);
         }
     }
 }

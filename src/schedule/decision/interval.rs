@@ -8,9 +8,8 @@
 use std::time::Duration;
 
 use super::due::{MANUAL_RUN_COVERS, ScheduledStart};
-use super::job::ScheduledJob;
 use crate::lock::Holder;
-use crate::records::SuccessBegin;
+use crate::records::{Job, SuccessBegin};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// What follows from a success.
@@ -21,7 +20,7 @@ pub(super) struct Pause {
     pub next_due: StoreTime,
 }
 
-impl ScheduledJob {
+impl Job {
     /// Returns the pause in which an invocation arrived, `waited` ago, if it arrived in one.
     pub(super) fn pause_at_arrival(
         &self,
@@ -30,14 +29,13 @@ impl ScheduledJob {
         waited: Duration,
     ) -> Option<Pause> {
         // Only a run stores a longer interval. If it were skipped, the job would be overdue by the old one.
-        let is_lengthened = start.period() > self.records.interval;
+        let is_lengthened = start.period() > self.interval();
 
         // The records outlast the `done` row, which expires, and which any other run of the key replaces.
         let by_records = self
-            .records
             .success_begin()
             .filter(|_| !is_lengthened)
-            .map(|run| pause_after(run, start, self.records.was_catch_up(run)));
+            .map(|run| pause_after(run, start, self.runs.catch_up == Some(run.invoked)));
         let by_row = done_row.map(|row| self.pause_by_done_row(row, start));
 
         [by_records, by_row]
@@ -53,16 +51,16 @@ impl ScheduledJob {
         start: &ScheduledStart,
     ) {
         // After a resolution, only the due time of the last success is left.
-        let previous = match self.records.success_begin() {
+        let previous = match self.success_begin() {
             Some(previous) => Some(previous.invoked),
             None => start.admission.last_due.map(HostTime::taken_as_store_time),
         };
         let is_late = previous
             .is_some_and(|previous| is_catch_up(begin.invoked.since(previous), start.period()));
 
-        self.records.set_success_begin(Some(begin));
+        self.runs.result.began = Some(begin);
         if is_late && !begin.is_manual {
-            self.records.mark_catch_up(begin);
+            self.runs.catch_up = Some(begin.invoked);
         }
     }
 
@@ -73,7 +71,7 @@ impl ScheduledJob {
         // The age derived from `remaining` survives a reboot, and `held` survives a change of the
         // interval.
         let age = interval.saturating_sub(row.remaining).max(row.held);
-        let was_manual = self.records.was_manual(row.grant.token);
+        let was_manual = self.was_manual(row.grant.token);
         Pause {
             ends: self.now + shortest_pause(was_manual, start) - age,
             next_due: self.now + row.remaining,
@@ -125,9 +123,9 @@ fn shortest_pause(was_manual: bool, start: &ScheduledStart) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::Trigger;
     use crate::schedule::decision::due::{Every, MINUTE};
     use crate::schedule::fixtures::{TestKey, at, exited, interval, lease, now};
-    use crate::schedule::{Trigger, record_run_end};
 
     /// Returns the first minute at which `next` runs an hourly job again, after a success that was invoked at
     /// minute 600 and held up for some minutes.
@@ -135,10 +133,10 @@ mod tests {
         let mut key = TestKey::default();
         let mut entry = exited(&lease(1, 0), 0);
         entry.waited = Some(held_up * MINUTE);
-        record_run_end(&mut key.rows, &entry, success, now(600 + held_up));
+        key.record_run_end(&entry, success, now(600 + held_up));
 
         // The decision comes much later, as for a host that has waited behind a long run.
-        let job = key.state(700).job;
+        let job = key.state(700);
         (600..700).find(|minute| {
             let waited = (700 - minute) * MINUTE;
             job.pause_at_arrival(next, None, waited).is_none()

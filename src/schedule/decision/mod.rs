@@ -12,7 +12,7 @@
 //! | file | says |
 //! |---|---|
 //! | `decide.rs` | how a check-in is answered |
-//! | `job.rs` | the stored facts that the others read |
+//! | `job.rs` | the job's times, and the due time of its last success |
 //! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
 //! | `interval.rs` | how long a success counts for a job with an interval |
 //! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
@@ -20,22 +20,20 @@
 //! | `retirement.rs` | whether the job was retired after the invocation began |
 //! | `progress.rs` | whether a run is in progress, and takes its usual time |
 //! | `other_commands.rs` | whether a run without `--every` is the job's own |
-//! | `due_records.rs`, `last_success.rs` | which records belong to an invocation; the part that every version has |
-//! | `due.rs`, `calendar.rs` | which due time an invocation belongs to, and how long it waits |
+//! | `due_records.rs` | which records belong to an invocation |
+//! | `due.rs` | which due time an invocation belongs to, and how long it waits |
 //! | `start.rs` | what else an invocation consists of: its trigger, its options, its identity, and what it learns |
 //! | `zone.rs`, `clock.rs` | how earlier invocations choose its time zone, and correct a wrong clock |
 //! | `preference.rs` | how long it lets a preferred host go first |
 //! | `ttl.rs` | how long its lease is by default |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
 
-pub(super) mod calendar;
 pub(super) mod clock;
 pub(super) mod decide;
 pub(super) mod due;
 mod due_records;
 mod interval;
-pub(super) mod job;
-pub(crate) mod last_success;
+mod job;
 mod other_commands;
 pub(super) mod overdue;
 pub(super) mod preference;

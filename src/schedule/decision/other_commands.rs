@@ -1,17 +1,16 @@
 //! Tells a job's own runs from other commands that take its key without `--every`, for example to
 //! avoid overlapping with it. Only the job's own success may end its trouble.
 
-use super::job::ScheduledJob;
 use crate::lock::{Claimant, Entry};
-use crate::records::JobIdentity;
+use crate::records::{Job, JobIdentity};
 
-impl ScheduledJob {
+impl Job {
     /// Returns whether a run without `--every` has the job's command, which is that of the last run
     /// with `--every`, or one that has been declared since. If neither is known, any command may be the job's.
     pub(crate) fn is_own_command(&self, who: &Claimant) -> bool {
-        let declared = self.records.declared_command();
+        let declared = self.times.declared_command();
         let is_declared = declared == Some(JobIdentity::id_of(who));
-        match self.records.last_run() {
+        match self.last_run() {
             Some(run) => is_declared || run.job.is_command_of(who),
             None => is_declared || declared.is_none(),
         }
@@ -19,7 +18,7 @@ impl ScheduledJob {
 
     /// Returns whether another command has been declared in place of this one.
     pub(crate) fn is_replaced_command(&self, who: &Claimant) -> bool {
-        let declared = self.records.declared_command();
+        let declared = self.times.declared_command();
         declared.is_some_and(|id| id != JobIdentity::id_of(who))
     }
 
@@ -34,15 +33,15 @@ impl ScheduledJob {
         }
 
         // A success that counted would have moved this time. A resolution hides when the job became known.
-        let known_since = match (self.last_success(), &self.records.resolution) {
+        let known_since = match (self.last_success(), &self.done.resolution) {
             (Some((_, at)), _) => Some(at),
-            (None, None) => Some(self.done_or_created_at()),
+            (None, None) => Some(self.done.since),
             (None, Some(_)) => None,
         };
         if entry.succeeded() && known_since.is_some() {
             entry.grant_time() >= known_since
         } else {
-            let last_run = self.records.last_run();
+            let last_run = self.last_run();
             last_run.is_none_or(|run| entry.grant.token > run.token)
         }
     }

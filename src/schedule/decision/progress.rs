@@ -1,15 +1,20 @@
 //! Whether a run of the job is in progress, and whether it has taken too long. Other commands may
 //! use the key too, and a dead host's lease stays in the store, so
-//! [`ScheduledJob::is_lease_of_job`] decides which leases are the job's.
+//! [`Job::is_lease_of_job`] decides which leases are the job's.
 
 use std::time::Duration;
 
 use super::due::{DAY, MINUTE, ScheduledStart};
-use super::job::ScheduledJob;
 use crate::lock::{Holder, Kind, State, Terms};
-use crate::records::JobIdentity;
+use crate::records::coverage::LongRun;
+use crate::records::{Job, JobIdentity};
 
-impl ScheduledJob {
+/// A long run is remembered for over a week, because workloads often follow a weekly cycle, and for
+/// at least as many periods as a diagnosis reads runs from the history.
+pub(crate) const LONG_RUN_REMEMBERED: Duration = DAY.saturating_mul(8);
+const PERIODS_REMEMBERED: u32 = 20;
+
+impl Job {
     /// Returns whether a lease, in any state, belongs to a run of this job. The lease's command is
     /// compared with the last run's, and with the command of `start` if given.
     pub(in crate::schedule) fn is_lease_of_job(
@@ -17,7 +22,7 @@ impl ScheduledJob {
         row: &Holder,
         start: Option<&ScheduledStart>,
     ) -> bool {
-        let last_run = self.records.last_run();
+        let last_run = self.last_run();
         // A run records its beginning only after the grant, and not at all without `--every`.
         let has_command_of = |job: &JobIdentity| job.is_command_of(&row.claimant);
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
@@ -46,8 +51,11 @@ impl ScheduledJob {
     /// Returns whether a run of the job is not [stuck](is_too_long). Before the first success, nothing
     /// shows what is usual, and a run gets one day.
     pub(super) fn takes_usual_time(&self, run: &Holder) -> bool {
-        match self.records.last_duration() {
-            Some(last) => !is_too_long(run, self.longest_success.max(Some(last))),
+        match self.last_duration() {
+            Some(_) => !is_too_long(
+                run,
+                self.longest_success().max(self.progress.longest_in_history),
+            ),
             None => is_usual_duration(run.held, None),
         }
     }
@@ -62,14 +70,40 @@ impl ScheduledJob {
         self.is_lease_of_job(run, None) && !job.is_overdue()
     }
 
+    /// Returns the length of the longest recent success that the records know of.
+    pub(crate) fn longest_success(&self) -> Option<Duration> {
+        let long_run = self.long_run().map(LongRun::duration);
+        long_run.max(self.last_duration())
+    }
+
+    pub(in crate::schedule) fn long_run(&self) -> Option<LongRun> {
+        let remembered =
+            LONG_RUN_REMEMBERED.max(self.interval().saturating_mul(PERIODS_REMEMBERED));
+        self.coverage
+            .long_run
+            .filter(|run| self.now.since(run.ended) <= remembered)
+    }
+
+    /// Returns the job of a key that has these leases.
+    pub(crate) fn with_holders(mut self, holders: &[Holder]) -> Self {
+        self.note_holders(holders);
+        self
+    }
+
+    /// Re-evaluates the run in progress, allowing for the `longest` recent success in the history.
+    pub(crate) fn reassess_run_duration(&mut self, longest: Option<Duration>, holders: &[Holder]) {
+        self.progress.longest_in_history = self.progress.longest_in_history.max(longest);
+        self.note_holders(holders);
+    }
+
     /// Notes the run that holds the key, which may keep the job from being overdue.
     pub(in crate::schedule) fn note_holders(&mut self, holders: &[Holder]) {
         let run = renewing_run(holders);
-        self.running = run.map(|run| run.held);
-        self.has_run_too_long = match run {
+        self.progress.running = run.map(|run| run.held);
+        self.progress.has_run_too_long = match run {
             Some(run) if self.is_lease_of_job(run, None) => !self.takes_usual_time(run),
             // Another command keeps the job from running, so allow it only the job's usual time.
-            Some(run) => !is_usual_duration(run.held, self.records.last_duration()),
+            Some(run) => !is_usual_duration(run.held, self.last_duration()),
             None => false,
         };
     }

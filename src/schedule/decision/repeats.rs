@@ -2,11 +2,9 @@
 //! interrupted.
 
 use super::due::ScheduledStart;
-use super::job::ScheduledJob;
 use super::start::Trigger;
 use crate::lock::{Holder, Token};
-use crate::records::journal::{DueRecord, Missed};
-use crate::records::{RecordedRunState, Run};
+use crate::records::{Job, Missed, RecordedRunState, Run};
 
 const UNKNOWN_HOST: &str = "another host";
 
@@ -27,17 +25,17 @@ impl ScheduledStart {
     }
 }
 
-impl ScheduledJob {
+impl Job {
     /// Returns whether an invocation with the stored times would inherit `--at-most-once`.
     pub(crate) fn is_at_most_once(&self) -> bool {
-        self.records.has_at_most_once() && self.calendar.is_some()
+        self.options.at_most_once && self.times.calendar.is_some()
     }
 
     /// Returns the last run if it was interrupted: its job began, has no result, and is not
     /// running. `holders` must come from the same read as the records. An invocation that holds the
     /// lock can pass none.
     pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
-        let run = self.records.last_run()?;
+        let run = self.last_run()?;
         if !run.had_job || run.end == RecordedRunState::HasResult {
             return None;
         }
@@ -70,8 +68,8 @@ impl ScheduledJob {
     /// Counts the runs for this due time that are interrupted or in progress, except the
     /// invocation's own.
     pub(in crate::schedule) fn runs_without_result(&self, start: &ScheduledStart) -> u16 {
-        let record = self.records.due_record(start);
-        let earlier = record.map_or(0, DueRecord::earlier_interruptions);
+        let record = self.due_record(start);
+        let earlier = record.map_or(0, |record| record.earlier_interruptions);
         match self.last_run_of_others(start) {
             Some(run) if !run.end.is_closed() => earlier.saturating_add(1),
             _ => earlier,
@@ -80,24 +78,22 @@ impl ScheduledJob {
 
     /// Returns whether the last run was interrupted or is still in progress.
     pub(in crate::schedule) fn last_run_has_no_result(&self) -> bool {
-        self.records
-            .last_run()
-            .is_some_and(|run| !run.end.is_closed())
+        self.last_run().is_some_and(|run| !run.end.is_closed())
     }
 
     /// Returns whether the last run with a recorded end was interrupted.
     pub(crate) fn has_recorded_interruption(&self) -> bool {
         let was_interrupted = self
             .interrupted_run(&[])
-            .is_some_and(|run| run.token == self.records.last_ended_token());
-        was_interrupted || self.records.was_cancelled()
+            .is_some_and(|run| run.token == self.last_ended_token());
+        was_interrupted || self.runs.was_cancelled()
     }
 
     /// Returns whether a run has begun since the last recorded end. Its record then hides whether
     /// the earlier run was interrupted.
     pub(crate) fn has_begun_run_since_last_end(&self) -> bool {
-        let last_run = self.records.last_run();
-        last_run.is_some_and(|run| run.token > self.records.last_ended_token())
+        let last_run = self.last_run();
+        last_run.is_some_and(|run| run.token > self.last_ended_token())
     }
 
     /// Returns the host on which another invocation has begun the job for this due time, if either
@@ -107,8 +103,8 @@ impl ScheduledJob {
         start: &ScheduledStart,
     ) -> Option<String> {
         let only_run = self
-            .records
-            .at_most_once_runs()
+            .runs
+            .at_most_once
             .iter()
             .rfind(|run| start.is_covered_by(run.stamp, self.now));
         if let Some(run) = only_run {
@@ -119,7 +115,7 @@ impl ScheduledJob {
         if let Some(run) = self.shared_run(start) {
             return Some(run.host);
         }
-        if self.records.was_begun_ahead_of_time(start.due_at) {
+        if self.runs.was_begun_ahead_of_time(start.due_at) {
             return Some(UNKNOWN_HOST.to_owned());
         }
         if !start.obeys_at_most_once() {
@@ -133,11 +129,11 @@ impl ScheduledJob {
             return Some(run.job.host);
         }
 
-        let record = self.records.due_record(start);
+        let record = self.due_record(start);
         let has_failed = self
             .tries_for_due_time(start)
             .is_some_and(|tried| tried.failures > 0);
-        let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
+        let was_interrupted = record.is_some_and(|record| record.earlier_interruptions > 0);
         if has_failed || was_interrupted {
             return Some(UNKNOWN_HOST.to_owned());
         }
@@ -147,7 +143,7 @@ impl ScheduledJob {
     /// Returns the host on which the job was started for the latest due time, if `--at-most-once`
     /// forbids another start and the job has not succeeded.
     pub(crate) fn host_of_at_most_once_run(&self) -> Option<String> {
-        let last_run = self.records.at_most_once_runs().last();
+        let last_run = self.runs.at_most_once.last();
         if last_run.is_none() && !self.is_at_most_once() {
             return None;
         }
@@ -167,13 +163,13 @@ impl ScheduledJob {
         }
 
         // The job may have got the option only after its run had begun.
-        let run = self.records.run_for(&start)?;
+        let run = self.run_for(&start)?;
         (run.had_job && self.is_at_most_once()).then_some(run.job.host)
     }
 
     /// Returns the invocation that a person would make now by pasting the stored cron expression.
     pub(super) fn start_by_hand(&self) -> Option<ScheduledStart> {
-        let latest = self.calendar.as_ref()?.last_at_or_before(self.now);
+        let latest = self.times.calendar.as_ref()?.last_at_or_before(self.now);
         let mut start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
         start.trigger = Trigger::Terminal;
         Some(start)
@@ -183,8 +179,8 @@ impl ScheduledJob {
     pub(crate) fn host_of_at_most_once_run_in(&self, gap: Missed) -> Option<&str> {
         let span = gap.first..=gap.last;
         let run = self
-            .records
-            .at_most_once_runs()
+            .runs
+            .at_most_once
             .iter()
             .rfind(|run| span.contains(&run.stamp.at.taken_as_store_time()))?;
         Some(&run.host)
@@ -193,7 +189,7 @@ impl ScheduledJob {
     /// Returns the last run for a due time, except the invocation's own run, which a repeated
     /// check-in would find.
     fn last_run_of_others(&self, start: &ScheduledStart) -> Option<Run> {
-        let run = self.records.run_for(start)?;
+        let run = self.run_for(start)?;
         let job = &start.identity.job;
         let is_own =
             run.started == start.started && run.job.id == job.id && run.job.host == job.host;

@@ -4,17 +4,17 @@
 use std::time::Duration;
 
 use super::due::ScheduledStart;
-use super::job::ScheduledJob;
+use crate::records::Job;
 
 /// How much older than the retirement an invocation must be if only the clock shows their order.
 const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 
-impl ScheduledJob {
+impl Job {
     /// Has an invocation remember the last retirement that preceded it, at its first check-in.
     pub(super) fn note_last_retirement(&self, start: &mut ScheduledStart, waited: Duration) {
         // An outage may have kept the invocation from checking in until after the retirement.
         let came_later = |at: &_| *at < self.now && self.now.since(*at) + CLOCK_MARGIN < waited;
-        let last = self.records.last_retirement().filter(|at| !came_later(at));
+        let last = self.times.retired_at.filter(|at| !came_later(at));
         start
             .admission
             .last_retirement
@@ -23,11 +23,8 @@ impl ScheduledJob {
 
     /// Returns whether the job has been retired since an invocation began, and not declared again.
     pub(in crate::schedule) fn was_retired_during(&self, start: &ScheduledStart) -> bool {
-        match (
-            start.admission.last_retirement,
-            self.records.last_retirement(),
-        ) {
-            (Some(known), Some(last)) => known != last && !self.records.is_stored,
+        match (start.admission.last_retirement, self.times.retired_at) {
+            (Some(known), Some(last)) => known != last && !self.is_known,
             _ => false,
         }
     }
@@ -36,42 +33,36 @@ impl ScheduledJob {
 #[cfg(test)]
 mod tests {
     use crate::lock::Token;
-    use crate::records::{self, Repeats, ScheduleRow};
+    use crate::records::Job;
     use crate::schedule::decision::due::MINUTE;
     use crate::schedule::fixtures::{TestKey, hourly, key_name, lease, now};
     use crate::schedule::{CheckIn, SkipReason, Stage};
-
-    fn retire(key: &mut TestKey, minute: u32) {
-        Repeats::note_retirement(&mut key.rows, now(minute));
-        records::retire(&mut key.rows);
-    }
 
     #[test]
     fn a_waiting_invocation_skips_a_retired_job_but_a_later_one_declares_it_again() {
         let mut key = TestKey::default();
         let waiting = key.arrive(&hourly(60)).start;
-        retire(&mut key, 61);
-        retire(&mut key, 62);
+        key.retire(now(61));
+        key.retire(now(62));
         let answer = key.check_in(&waiting, Stage::Granted(Token(1)), 70);
         assert_eq!(answer.skip_reason, Some(SkipReason::Retired));
-        assert!(ScheduleRow::read(&key.rows).is_none());
+        assert!(Job::from_rows(&key.rows, now(0)).is_none());
 
         key.run(&hourly(71), 0);
-        assert!(key.state(72).job.last_success().is_some());
+        assert!(key.state(72).last_success().is_some());
     }
 
     #[test]
     fn an_invocation_that_reaches_the_store_only_after_the_retirement_skips_too() {
         let mut key = TestKey::with_successes(&[60]);
-        retire(&mut key, 125);
+        key.retire(now(125));
         let call = CheckIn {
             key: key_name(),
             start: hourly(120),
             waited: 10 * MINUTE,
             stage: Stage::Arriving,
         };
-        let answer = call.apply(&mut key.rows, now(130)).answer;
-        let skip_reason = answer.expect("an answer").skip_reason;
+        let skip_reason = key.call(&call, now(130)).skip_reason;
         assert_eq!(skip_reason, Some(SkipReason::Retired));
     }
 
@@ -91,9 +82,9 @@ mod tests {
             let running = key
                 .check_in(&hourly(60), Stage::Granted(Token(1)), 60)
                 .start;
-            retire(&mut key, 61);
+            key.retire(now(61));
             key.check_out(&lease(1, 2), status, &running, 62);
-            assert!(ScheduleRow::read(&key.rows).is_none());
+            assert!(Job::from_rows(&key.rows, now(0)).is_none());
         }
     }
 }

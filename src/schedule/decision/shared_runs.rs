@@ -5,8 +5,7 @@
 //! rollback they are the only ones left.
 
 use super::due::{ScheduledStart, distance};
-use super::job::ScheduledJob;
-use crate::records::Stamp;
+use crate::records::{Job, Stamp};
 use crate::system::moment::StoreTime;
 
 /// A run at the job's old times that counts for its new ones, or the other way round.
@@ -16,17 +15,13 @@ pub(in crate::schedule) struct SharedRun {
     pub host: String,
 }
 
-impl ScheduledJob {
+impl Job {
     /// Returns the run that has begun for this invocation's due time, under the other line.
     pub(in crate::schedule) fn shared_run(&self, start: &ScheduledStart) -> Option<SharedRun> {
-        let recorded = self
-            .records
-            .at_most_once_runs()
-            .iter()
-            .map(|run| SharedRun {
-                stamp: run.stamp,
-                host: run.host.clone(),
-            });
+        let recorded = self.runs.at_most_once.iter().map(|run| SharedRun {
+            stamp: run.stamp,
+            host: run.host.clone(),
+        });
         // The old line may lack the option.
         let last = self.last_begun_run().filter(|_| start.obeys_at_most_once());
 
@@ -38,9 +33,9 @@ impl ScheduledJob {
     /// Like [`Self::shared_run`], if that run has succeeded.
     pub(in crate::schedule) fn shared_success(&self, start: &ScheduledStart) -> Option<SharedRun> {
         let run = self.shared_run(start)?;
-        let mut due_times = self.records.due_times().iter();
-        let is_done = due_times.any(|record| record.stamp == run.stamp && record.is_done());
-        (is_done && self.records.resolution.is_none()).then_some(run)
+        let mut due_times = self.due_times.iter();
+        let is_done = due_times.any(|record| record.stamp == run.stamp && record.is_done);
+        (is_done && self.done.resolution.is_none()).then_some(run)
     }
 
     /// Returns the next due time if a move has left no way to rerun the job before then.
@@ -59,8 +54,8 @@ impl ScheduledJob {
     }
 
     fn last_begun_run(&self) -> Option<SharedRun> {
-        let run = self.records.last_run().filter(|run| run.had_job)?;
-        let mut due_times = self.records.due_times().iter();
+        let run = self.last_run().filter(|run| run.had_job)?;
+        let mut due_times = self.due_times.iter();
         let record = due_times.rfind(|record| record.stamp.at == run.due)?;
         Some(SharedRun {
             stamp: record.stamp,
@@ -70,7 +65,7 @@ impl ScheduledJob {
 
     fn is_shared_with(&self, run: &SharedRun, start: &ScheduledStart) -> bool {
         let (stamp, own) = (run.stamp, start.stamp());
-        let Some(since) = self.moves.shared_since([stamp.line, own.line]) else {
+        let Some(since) = self.times.moves.shared_since([stamp.line, own.line]) else {
             return false;
         };
         // The shorter period counts, or a daily run would cost an hourly line twelve of its own.
@@ -86,10 +81,9 @@ impl ScheduledJob {
         }
 
         // One host that has both lines means to run the job twice.
-        let has_both_lines =
-            run.host == start.host() && !self.moves.was_host_updated_after(stamp.at);
+        let has_both_lines = run.host == start.host() && self.times.moves.updated != Some(stamp.at);
         // A late run may have begun after a declaration that its due time precedes.
-        let mut due_times = self.records.due_times().iter();
+        let mut due_times = self.due_times.iter();
         let record = due_times.rfind(|record| record.stamp == stamp);
         let began = record.map_or(stamp.at, |record| record.first_started_at());
         !has_both_lines && began.taken_as_store_time() >= since

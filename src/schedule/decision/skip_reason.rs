@@ -5,11 +5,10 @@
 use std::time::Duration;
 
 use super::due::ScheduledStart;
-use super::job::ScheduledJob;
 use super::progress::{is_key_taken, renewing_run};
 use super::start::Trigger;
 use crate::lock::{Holder, State};
-use crate::records::journal::DueRecord;
+use crate::records::Job;
 
 /// The reason for skipping a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -69,7 +68,7 @@ impl SkipReason {
     }
 }
 
-impl ScheduledJob {
+impl Job {
     /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
     /// to run. `rows` are the rows that prevent a grant.
     pub(crate) fn skip_reason(
@@ -91,7 +90,7 @@ impl ScheduledJob {
     }
 
     fn skip_for_resolution(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
-        let resolution = self.records.resolution.as_ref()?;
+        let resolution = self.done.resolution.as_ref()?;
         // With an interval, an invocation that has been waiting may have any due time.
         let was_waiting = start.is_interval() && self.now.since(resolution.at) < waited;
         if !was_waiting && !self.has_recorded_success(start) {
@@ -106,9 +105,9 @@ impl ScheduledJob {
     /// Keeps a new `--at-most-once` job from catching up on a run that plain cron has just made. Any
     /// other job does catch up, because a run that is skipped here may be lost.
     fn skip_for_later_declaration(&self, start: &ScheduledStart) -> Option<SkipReason> {
-        self.records.declaring_crontab()?;
-        let declared_at = self.records.declared_since()?;
-        let has_never_run = self.records.is_new() && self.records.last_run().is_none();
+        self.times.declaring_crontab()?;
+        let declared_at = self.times.declared_since()?;
+        let has_never_run = self.is_new() && self.last_run().is_none();
         let is_protected = start.obeys_at_most_once() && !start.is_interval();
         // A punctual start, or one that has been waiting for the store, may be overtaken by a deployment.
         let is_catching_up = !start.trigger.is_manual()
@@ -196,10 +195,7 @@ impl ScheduledJob {
     pub(super) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
         self.tries_for_due_time(start)
             .is_some_and(|tried| tried.is_done)
-            || self
-                .records
-                .due_record(start)
-                .is_some_and(DueRecord::is_done)
+            || self.due_record(start).is_some_and(|record| record.is_done)
     }
 
     /// Returns whether a `done` row is for the due time of a cron expression. Version 0.1 reads and
@@ -208,7 +204,7 @@ impl ScheduledJob {
         // If the run has recorded its end, its due time is known, and the row's age is only a guess.
         // The row may have been read before the records, so a later run may have ended since.
         let earliest = start.earliest_run_that_counts().taken_as_store_time();
-        row.grant.token > self.records.last_ended_token() && row.grant_time() > Some(earliest)
+        row.grant.token > self.last_ended_token() && row.grant_time() > Some(earliest)
     }
 
     fn skip_for_exhausted_tries(
@@ -267,14 +263,13 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::schedule::Stage;
-    use crate::schedule::check_out::record_unscheduled_run_end;
     use crate::schedule::decision::due::{HOUR, MINUTE};
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now, start};
 
-    fn without_records() -> ScheduledJob {
+    fn without_records() -> Job {
         let mut key = TestKey::default();
         key.arrive(&hourly(0));
-        key.state(0).job
+        key.state(0)
     }
 
     fn with_tries(mut start: ScheduledStart, tries: u16) -> ScheduledStart {
@@ -301,11 +296,10 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&interval(0), 0);
         let suspended = key.arrive(&interval(60)).start;
-        let skip_reason =
-            |key: &TestKey| key.state(130).job.skip_reason(&suspended, &[], 70 * MINUTE);
+        let skip_reason = |key: &TestKey| key.state(130).skip_reason(&suspended, &[], 70 * MINUTE);
 
         let other_command = exited(&lease(7, 1), 0);
-        record_unscheduled_run_end(&mut key.rows, &other_command, now(62));
+        key.record_unscheduled_run_end(&other_command, now(62));
         assert_eq!(skip_reason(&key), None);
 
         key.run(&interval(63), 0);
@@ -327,7 +321,7 @@ mod tests {
             key.run(&success, 0);
 
             let waited = (61 - started_at) * MINUTE;
-            let job = key.state(61).job;
+            let job = key.state(61);
             let skip_reason = job.skip_reason(&interval(started_at), &[], waited);
             assert_eq!(
                 skip_reason.is_some(),
@@ -346,7 +340,7 @@ mod tests {
         key.run(&manual, 1);
 
         for resumed_at in [65, 75] {
-            let job = key.state(resumed_at).job;
+            let job = key.state(resumed_at);
             let skip_reason = job.skip_reason(&interval(10), &[], (resumed_at - 10) * MINUTE);
             assert!(skip_reason.is_some(), "{resumed_at}");
         }
@@ -356,9 +350,9 @@ mod tests {
     fn another_commands_success_does_not_cancel_a_retry_that_was_held_up() {
         let mut key = TestKey::default();
         key.run(&interval(0), 1);
-        record_unscheduled_run_end(&mut key.rows, &exited(&lease(7, 1), 0), now(4));
+        key.record_unscheduled_run_end(&exited(&lease(7, 1), 0), now(4));
 
-        let job = key.state(40).job;
+        let job = key.state(40);
         assert_eq!(job.skip_reason(&interval(5), &[], 35 * MINUTE), None);
     }
 
@@ -431,13 +425,11 @@ mod tests {
         ] {
             let running = lease(2, minute + 30 - 180);
             let mut state = key.state(minute + 30);
-            assert!(state.job.is_overdue(), "without the run");
-            state.job.note_holders(std::slice::from_ref(&running));
-            assert_eq!(state.job.is_overdue(), skip_reason.is_none());
+            assert!(state.is_overdue(), "without the run");
+            state.note_holders(std::slice::from_ref(&running));
+            assert_eq!(state.is_overdue(), skip_reason.is_none());
             assert_eq!(
-                state
-                    .job
-                    .skip_reason(&hourly(minute), &[running], 30 * MINUTE),
+                state.skip_reason(&hourly(minute), &[running], 30 * MINUTE),
                 skip_reason
             );
         }
@@ -464,7 +456,6 @@ mod tests {
         key.check_out(&lease(2, 1), 0, &hourly(600_000), 119);
         let skip_reason = key
             .state(120)
-            .job
             .skip_reason(&hourly(120), &[], Duration::ZERO);
         assert_eq!(skip_reason, None);
     }
@@ -484,9 +475,7 @@ mod tests {
         let reason = |key: &TestKey, minutes| {
             let mut other = lease(2, minutes);
             other.claimant.command = "vacuum".into();
-            key.state(121)
-                .job
-                .skip_reason(&hourly(120), &[other], MINUTE)
+            key.state(121).skip_reason(&hourly(120), &[other], MINUTE)
         };
         assert_eq!([1, 20].map(|minutes| reason(&key, minutes)), [None, None]);
         // A host's command may differ, if its run is recorded.
@@ -507,7 +496,7 @@ mod tests {
         let judged = |run: Holder| {
             let minutes = u32::try_from(run.held.as_secs() / 60).expect("a short run");
             let rows = [run];
-            let job = key.state(180 + minutes).with_holders(&rows).job;
+            let job = key.state(180 + minutes).with_holders(&rows);
             let is_excused = job.skip_reason(&hourly(180 + minutes), &rows, Duration::ZERO);
             (job.is_overdue(), is_excused.is_some())
         };

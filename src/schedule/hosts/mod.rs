@@ -16,4 +16,4 @@ mod tests;
 
 pub(crate) use findings::{HostFinding, HostTrouble};
 pub(crate) use order::FirstHost;
-pub(crate) use sighting::{Sighting, forget_host, mark_notice_sent};
+pub(crate) use sighting::Sighting;

@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use crate::records::roster::{RosterEntry, SeenLine};
-use crate::schedule::decision::calendar::Calendar;
+use crate::records::{Calendar, Job};
 use crate::schedule::decision::due::{DAY, Every, HOUR};
 use crate::schedule::decision::preference::is_name_of;
-use crate::schedule::state::ScheduleState;
 use crate::system::moment::StoreTime;
 
 /// How often a host renews its entry at most. It may have started the job that much later than the
@@ -34,7 +33,7 @@ pub(super) fn name_of(every: &Every) -> String {
     }
 }
 
-impl ScheduleState {
+impl Job {
     /// Returns the hosts that start the job, or have done so lately.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &RosterEntry> {
         let entries = self.roster.entries.iter();
@@ -54,7 +53,7 @@ impl ScheduleState {
 
     /// Returns whether a host has stopped starting the job.
     pub(crate) fn is_absent(&self, entry: &RosterEntry) -> bool {
-        self.has_host_missed(entry, ABSENT_AFTER_DUE_TIMES, self.job.now)
+        self.has_host_missed(entry, ABSENT_AFTER_DUE_TIMES, self.now)
     }
 
     /// Returns whether a host that is seen at `seen` had been gone.
@@ -78,8 +77,8 @@ impl ScheduleState {
     }
 
     pub(super) fn is_forgotten(&self, entry: &RosterEntry) -> bool {
-        self.job.now.since(entry.last_seen()) > FORGOTTEN_AFTER
-            && self.has_host_missed(entry, FORGOTTEN_AFTER_DUE_TIMES, self.job.now)
+        self.now.since(entry.last_seen()) > FORGOTTEN_AFTER
+            && self.has_host_missed(entry, FORGOTTEN_AFTER_DUE_TIMES, self.now)
     }
 
     /// Returns whether each of a host's schedules has had `count` due times without it before `until`.
@@ -99,9 +98,7 @@ impl ScheduleState {
             return false;
         }
 
-        let every = self
-            .parse_line(&line.every)
-            .unwrap_or_else(|| self.job.every());
+        let every = self.parse_line(&line.every).unwrap_or_else(|| self.every());
         for _ in 0..count {
             due = every.next_after(due);
             if due >= until {
@@ -114,9 +111,9 @@ impl ScheduleState {
     /// Returns the schedule that the roster names, in the job's time zone. Returns `None` if the name
     /// was too long to be stored whole.
     pub(super) fn parse_line(&self, name: &str) -> Option<Every> {
-        let own = self.job.calendar.as_ref();
+        let own = self.times.calendar.as_ref();
         if own.is_some_and(|calendar| calendar.fields() == name) {
-            return Some(self.job.every());
+            return Some(self.every());
         }
         if let Ok(interval) = humantime::parse_duration(name) {
             return Some(Every::Interval(interval));

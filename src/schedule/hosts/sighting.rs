@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use super::presence::{FORGOTTEN_AFTER, RENEWAL_INTERVAL, name_of};
-use crate::lock::rules::Rows;
-use crate::lock::{Key, Now, VERSION};
+use crate::lock::{Key, VERSION};
+use crate::records::Job;
 use crate::records::roster::{Roster, RosterEntry, RunLimits, SeenLine, to_whole_minute};
 use crate::schedule::decision::due::{DAY, ScheduledStart};
 use crate::schedule::decision::preference::is_name_of;
 use crate::schedule::identity::shortened;
-use crate::schedule::state::ScheduleState;
 use crate::system::moment::StoreTime;
 
 /// The longest stored names, in characters.
@@ -64,22 +63,35 @@ impl Sighting {
             entry,
         }
     }
-
-    /// Records the start, unless the job has been retired meanwhile.
-    pub(crate) fn record(&self, rows: &mut Rows, now: Now) {
-        if let Some(state) = ScheduleState::from_rows(rows, now)
-            && let Some(roster) = state.roster_with(&self.entry)
-        {
-            roster.write(rows, now);
-        }
-    }
 }
 
 pub(super) fn stored_host_name(start: &ScheduledStart) -> String {
     shortened(&start.identity.host, HOST_MAX)
 }
 
-impl ScheduleState {
+impl Job {
+    pub(crate) fn note_sighting(&mut self, sighting: &Sighting) {
+        if let Some(roster) = self.roster_with(&sighting.entry) {
+            self.roster = roster;
+        }
+    }
+
+    /// Removes a host from the roster. Its next start brings it back.
+    pub(crate) fn forget_host(&mut self, name: &str) {
+        let entries = &mut self.roster.entries;
+        entries.retain(|entry| !is_name_of(name, &entry.host));
+    }
+
+    /// Records that `dblock alert` has sent a notice about one of the hosts. Returns `false` if there is no room.
+    pub(crate) fn mark_notice_sent(&mut self, id: u32) -> bool {
+        self.roster
+            .add_notice(id, self.now, self.now - FORGOTTEN_AFTER)
+    }
+
+    pub(crate) fn has_room_for_notice(&self, id: u32) -> bool {
+        self.clone().mark_notice_sent(id)
+    }
+
     /// Returns whether a start that began at `at` would change the roster. A person's does not.
     pub(in crate::schedule) fn needs_sighting(
         &self,
@@ -88,7 +100,7 @@ impl ScheduleState {
     ) -> bool {
         let is_recorded = !start.trigger.is_manual() && !start.identity.host.is_empty();
         is_recorded && {
-            let sighting = Sighting::new(self.job.key(), start, at);
+            let sighting = Sighting::new(&self.key, start, at);
             self.roster_with(&sighting.entry).is_some()
         }
     }
@@ -102,9 +114,8 @@ impl ScheduleState {
         }
 
         // A weekly or monthly job stops showing a missing host before it stops waiting for it.
-        let is_needed = |entry: &RosterEntry| {
-            !self.is_forgotten(entry) || self.is_waited_for(entry, self.job.now)
-        };
+        let is_needed =
+            |entry: &RosterEntry| !self.is_forgotten(entry) || self.is_waited_for(entry, self.now);
         let mut roster = self.roster.clone();
         roster
             .entries
@@ -170,7 +181,7 @@ impl ScheduleState {
     }
 
     fn has_lost_its_place(&self, entry: &RosterEntry) -> bool {
-        let is_long_gone = self.job.now.since(entry.last_seen()) > PLACE_KEPT_FOR;
+        let is_long_gone = self.now.since(entry.last_seen()) > PLACE_KEPT_FOR;
         (!entry.was_seen_twice() || is_long_gone) && self.is_absent(entry)
     }
 }
@@ -209,46 +220,4 @@ fn shrunk_to_fit(mut roster: Roster) -> Roster {
         }
     }
     roster
-}
-
-/// Removes a host from a key's roster. Its next start brings it back.
-pub(crate) fn forget_host(rows: &mut Rows, name: &str, now: Now) {
-    if let Some(ScheduleState { mut roster, .. }) = ScheduleState::from_rows(rows, now) {
-        let count = roster.entries.len();
-        roster
-            .entries
-            .retain(|entry| !is_name_of(name, &entry.host));
-        if roster.entries.len() < count {
-            roster.write(rows, now);
-        }
-    }
-}
-
-/// Records that `dblock alert` has sent a notice about one of the key's hosts.
-pub(crate) fn mark_notice_sent(rows: &mut Rows, id: u32, now: Now) {
-    if let Some(roster) =
-        ScheduleState::from_rows(rows, now).and_then(|state| state.with_notice(id))
-    {
-        roster.write(rows, now);
-    }
-}
-
-impl ScheduleState {
-    /// Returns the id and the time of each notice that this key's roster has recorded as sent.
-    pub(crate) fn sent_notices(&self) -> &[(u32, StoreTime)] {
-        self.roster.notices()
-    }
-
-    pub(crate) fn has_room_for_notice(&self, id: u32) -> bool {
-        self.with_notice(id).is_some()
-    }
-
-    fn with_notice(&self, id: u32) -> Option<Roster> {
-        let now = self.job.now;
-        let mut roster = self.roster.clone();
-        if !roster.add_notice(id, now, now - FORGOTTEN_AFTER) {
-            return None;
-        }
-        Some(roster)
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{HostTrouble, Sighting, forget_host};
+use super::{HostTrouble, Sighting};
 use crate::lock::{JOURNAL_SLOT, ROSTER_SLOT, Token, retired_slots};
 use crate::records::roster::ROSTER_MAX;
 use crate::schedule::fixtures::{TestKey, key_name, lease, now, start_of_line};
@@ -55,7 +55,8 @@ impl Fleet {
         if let Some(sighting) = Sighting::if_needed(&key_name(), &answer.start).filter(|_| !is_old)
         {
             self.writes += 1;
-            sighting.record(&mut self.key.rows, now(minute));
+            self.key
+                .change(now(minute), |job| job.note_sighting(&sighting));
         }
 
         for finding in self.key.state(minute).host_findings() {
@@ -230,11 +231,9 @@ fn a_host_that_is_up_one_night_a_week_is_no_lost_standby() {
 fn a_lost_host_is_quiet_if_a_standby_is_left_or_it_was_retired() {
     let mut with_standby = Fleet::after_nights(10, &THREE);
     let mut retired = Fleet::after_nights(10, &THREE[..2]);
-    forget_host(
-        &mut retired.key.rows,
-        "WEB-2.example.com",
-        now(retired.minute),
-    );
+    retired.key.change(now(retired.minute), |job| {
+        job.forget_host("WEB-2.example.com")
+    });
 
     for day in 11..=20 {
         with_standby.night(day, 2, &THREE[..2]);

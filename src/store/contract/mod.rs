@@ -25,8 +25,9 @@ use crate::lock::{
     Acquired, Claimant, End, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
     Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
-use crate::records::Mark;
-use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart};
+use crate::records::{Job, Mark, change_job};
+use crate::schedule::{CheckIn, CheckedIn, ScheduledStart};
+use crate::store::check_out;
 use crate::system::clock::Tick;
 
 /// A database that holds locks.
@@ -95,26 +96,30 @@ impl dyn Backend + '_ {
         Ok(!self.unblock_all(slice::from_ref(key))?.is_empty())
     }
 
-    /// Returns the schedule state of a key, or of all keys, by key.
-    pub fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+    /// Returns the scheduled job of a key, or of all keys, by key.
+    pub fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Job>> {
         Ok(self.declarations(key)?.schedules)
     }
 
-    /// Records the start of a scheduled job in its key's schedule state, and returns that state.
-    pub(crate) fn check_in(&mut self, call: &CheckIn) -> Result<ScheduleState> {
-        let states = self.amend(&call.key, |rows, now| call.apply(rows, now))?;
-        let state = ScheduleState::choose_quorum_answer(states)
+    /// Records the start of a scheduled job, and returns the answer to it.
+    pub(crate) fn check_in(&mut self, call: &CheckIn) -> Result<CheckedIn> {
+        let answers = self.amend(&call.key, |rows, now| {
+            change_job(rows, &call.key, now, |job, holders| {
+                job.check_in(call, holders)
+            })
+        })?;
+        let answer = CheckedIn::choose_quorum_answer(answers)
             .ok_or_else(|| StoreError::Unreachable("there is no server".into()))?;
 
-        if state.will_poll() {
+        if answer.polls {
             self.pause_until_next_poll();
         }
-        Ok(state)
+        Ok(answer)
     }
 
-    /// Notes the end of a scheduled run in the schedule state of its key, before the release.
+    /// Notes the end of a scheduled run, before the release.
     pub(crate) fn note_run(&mut self, entry: &Entry, start: &ScheduledStart) -> Result<()> {
-        let rule = |rows: &mut Rows, now| schedule::record_run_end(rows, entry, start, now);
+        let rule = |rows: &mut Rows, now| check_out::record_run_end(rows, entry, start, now);
         self.amend_for(Amendment::EndOfRun, &entry.grant.key, rule)
             .map(drop)
     }

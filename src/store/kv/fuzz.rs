@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Cell, CellName, Countdown, Mutation, Snapshot};
 use crate::fuzz;
 use crate::lock::{Key, Revive, Ttl, rules};
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 
 /// An input is a cell's name, the moments when it was made and renewed, and its text.
 #[test]
@@ -77,10 +77,10 @@ fn check(mut snapshot: Snapshot) -> bool {
     let _holders = rules::holders(&rows, now);
     let ttl = Ttl::new(Duration::from_secs(30)).expect("a TTL");
     let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
-    let _due = ScheduleState::from_rows(&rows, now).map(|state| {
+    let _due = Job::from_rows(&rows, now).map(|state| {
         (
-            state.job.first_open_due_time(),
-            state.job.overdue_by(),
+            state.first_open_due_time(),
+            state.overdue_by(),
             state.advice().mismatch(),
         )
     });

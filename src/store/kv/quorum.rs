@@ -563,8 +563,8 @@ impl<C: KvBackend> Records for Quorum<C> {
             services.extend(copy.services);
         }
 
-        schedules.sort_by_key(|state| (state.job.key().clone(), state.staleness()));
-        schedules.dedup_by(|next, last| next.job.key() == last.job.key());
+        schedules.sort_by_key(|state| (state.key.clone(), state.staleness()));
+        schedules.dedup_by(|next, last| next.key == last.key);
         services.sort_by_key(|service| (service.key.clone(), Reverse(service.freshness())));
         services.dedup_by(|next, last| next.key == last.key);
         Ok(Declarations {

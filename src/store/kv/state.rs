@@ -2,8 +2,7 @@
 
 use super::contract::{CellChange, CellName, Mutation, Snapshot};
 use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, SERVICE_SLOT, schedule_slots};
-use crate::records::{JobRecords, Mark, MarkKind};
-use crate::schedule::ScheduleState;
+use crate::records::{Job, Mark, MarkKind};
 
 /// A kind of record that a key keeps.
 #[derive(Clone, Copy)]
@@ -30,7 +29,7 @@ impl RecordKind {
     /// server that has lost its data may have a lower `--order` number, or a schedule without runs.
     fn recency(self, snapshot: &Snapshot) -> Option<u64> {
         if let Self::Schedule = self {
-            return Some(job_records(snapshot)?.last_ended_token().0);
+            return Some(read_job(snapshot)?.last_ended_token().0);
         }
 
         let slot = *self.slots().first()?;
@@ -73,7 +72,7 @@ impl RecordKind {
     /// Returns whether `source` is newer than `target`, and overwriting `target` would lose nothing.
     fn supersedes(self, source: &Snapshot, target: &Snapshot) -> bool {
         if let Self::Schedule = self
-            && let (Some(source), Some(target)) = (job_records(source), job_records(target))
+            && let (Some(source), Some(target)) = (read_job(source), read_job(target))
         {
             return source.supersedes(&target);
         }
@@ -107,7 +106,6 @@ impl RecordKind {
     }
 }
 
-fn job_records(snapshot: &Snapshot) -> Option<JobRecords> {
-    let state = ScheduleState::from_rows(&snapshot.rows(), snapshot.now_for_rules())?;
-    Some(state.job.records)
+fn read_job(snapshot: &Snapshot) -> Option<Job> {
+    Job::from_rows(&snapshot.rows(), snapshot.now_for_rules())
 }

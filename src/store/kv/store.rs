@@ -13,8 +13,8 @@ use crate::lock::{
     is_state_slot, retired_slots, rules, to_millis,
 };
 use crate::records::Mark;
-use crate::schedule;
 use crate::store::Declarations;
+use crate::store::check_out;
 use crate::store::contract::{Admin, History, Link, Locks, Records};
 use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::queue::{Queue, WaiterAhead};
@@ -442,7 +442,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             .decide_and_apply(&grant.key, |snapshot| {
                 let mut rows = snapshot.rows();
                 let released =
-                    schedule::release(&mut rows, grant, end, entry, snapshot.now_for_rules());
+                    check_out::release(&mut rows, grant, end, entry, snapshot.now_for_rules());
                 (released, snapshot.slot_changes(&rows))
             })?;
 

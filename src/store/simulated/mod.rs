@@ -151,7 +151,7 @@ impl Locks for Connection {
             }
             let now = tables.memory.now;
             let rows = tables.memory.keys.entry(grant.key.clone()).or_default();
-            Ok(crate::schedule::release(rows, grant, end, entry, now))
+            Ok(super::check_out::release(rows, grant, end, entry, now))
         })
     }
 

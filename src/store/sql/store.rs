@@ -17,9 +17,9 @@ use crate::lock::{
     End, Ends, Entry, Grant, Key, Now, Query, Released, Skip, Skips, Waiter, retired_slots,
 };
 use crate::records::Mark;
-use crate::schedule;
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient};
+use crate::store::check_out;
 use crate::store::contract::history::HostMatch;
 use crate::store::contract::{Admin, History, Link, Locks, Records, Waiters};
 use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
@@ -165,7 +165,7 @@ pub(in crate::store) trait SqlStore:
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().run.is_missing_from_schedule() || entry.every.is_some() {
-            let rule = |rows: &mut _, now| schedule::record_unscheduled_run_end(rows, entry, now);
+            let rule = |rows: &mut _, now| check_out::record_unscheduled_run_end(rows, entry, now);
             change_state(self.client(), key, &[], None, rule).ok();
         }
     }

@@ -17,8 +17,8 @@ use crate::lock::{
     Skip, Skips, Ttl, rules,
 };
 use crate::records::{self, Mark};
-use crate::schedule;
 use crate::store::Declarations;
+use crate::store::check_out;
 use crate::store::contract::history::HostMatch;
 use crate::store::contract::{Admin, History, Link, Locks, Records};
 use crate::store::contract::{Amendment, KeyRule, Rule, RuleAnswer};
@@ -209,7 +209,7 @@ impl Locks for SqliteStore {
             }
 
             let released = tx.apply(&grant.key, |rows, now| {
-                schedule::release(rows, grant, end, entry, now)
+                check_out::release(rows, grant, end, entry, now)
             })?;
             Ok((released, is_full))
         })?;

@@ -343,8 +343,8 @@ pub(crate) fn describe_current_state(key: &Key, overview: &Overview) -> Option<S
             let overdue = overview
                 .schedules
                 .iter()
-                .find(|schedule| schedule.job.key() == key)
-                .filter(|schedule| schedule.job.is_overdue());
+                .find(|schedule| schedule.key == *key)
+                .filter(|schedule| schedule.is_overdue());
             match overdue {
                 Some(schedule) => {
                     format!("overdue; {}", describe_last_success(schedule, overview.now))

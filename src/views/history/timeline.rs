@@ -12,7 +12,7 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
 };
 use crate::output::screen::Tone;
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 use crate::system::moment::StoreTime;
 
 /// The most missed due times that are drawn across a lane.
@@ -307,7 +307,7 @@ impl<'a> HistoryChart<'a> {
     /// Adds the diagnoses and the missed due times to the lanes of keys.
     pub(crate) fn add_troubles(&mut self, overview: &'a Overview) {
         for schedule in &overview.schedules {
-            let rows = overview.facts(schedule.job.key()).rows;
+            let rows = overview.facts(&schedule.key).rows;
             let running_since = rows
                 .iter()
                 .filter(|row| row.is_running())
@@ -331,7 +331,7 @@ impl<'a> HistoryChart<'a> {
     /// Adds the due times from `first` to `last` as missed, as far as they are on the chart.
     fn add_missed_due_times(
         &mut self,
-        schedule: &'a ScheduleState,
+        schedule: &'a Job,
         mut first: i64,
         last: i64,
         running_since: Option<i64>,
@@ -359,7 +359,7 @@ impl<'a> HistoryChart<'a> {
             .last()
             .unwrap_or(last_drawn);
 
-        let lane = self.lanes.entry(schedule.job.key().as_str()).or_default();
+        let lane = self.lanes.entry(schedule.key.as_str()).or_default();
         lane.gaps.push((first, last_missed));
         lane.missed.extend(drawn);
     }
@@ -431,9 +431,9 @@ fn collect_bars<'a>(
     bars
 }
 
-fn next_due(schedule: &ScheduleState, after: i64) -> i64 {
+fn next_due(schedule: &Job, after: i64) -> i64 {
     let after = StoreTime::from_unix_millis(after);
-    schedule.job.next_due(after).unix_millis()
+    schedule.next_due(after).unix_millis()
 }
 
 #[cfg(test)]

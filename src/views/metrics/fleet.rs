@@ -19,9 +19,7 @@ pub(super) fn fleet_metrics(
 ) -> Vec<Metric> {
     let fleet = Fleet::from_overview(overview);
     let schedules = overview.schedules.iter().take(JOBS_MAX);
-    let jobs: Vec<_> = schedules
-        .map(|state| overview.facts(state.job.key()))
-        .collect();
+    let jobs: Vec<_> = schedules.map(|state| overview.facts(&state.key)).collect();
 
     let mut metrics = job_metrics(&jobs, &fleet);
     if let Some(last_day) = last_day {

@@ -134,7 +134,7 @@ fn missed_run_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric
     let mut misses: Vec<_> = overview
         .schedules
         .iter()
-        .filter_map(|schedule| Some((schedule.job.key(), schedule.last_gap()?)))
+        .filter_map(|schedule| Some((&schedule.key, schedule.gaps.last?)))
         .collect();
     misses.sort_by_key(|(_, missed)| Reverse(missed.last));
 
@@ -172,7 +172,7 @@ fn total_metrics(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let overdue = overview
         .schedules
         .iter()
-        .filter(|schedule| schedule.job.is_overdue());
+        .filter(|schedule| schedule.is_overdue());
     let kinds =
         DiagnosisKind::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
     let troubles = limit_key_cardinality(overview.troubles(), named)
@@ -234,7 +234,7 @@ fn named_key_metrics(named: &[NamedKey<'_>]) -> Vec<Metric> {
             "dblock_key_overdue",
             "1 if this key's job (scheduled with --every) is overdue, 0 otherwise.",
             samples_per_key(named, |key| {
-                Some(u8::from(key.facts.schedule?.job.is_overdue()))
+                Some(u8::from(key.facts.schedule?.is_overdue()))
             }),
         ),
         (

@@ -11,8 +11,7 @@ use crate::output::sentences::{
     describe_restart, format_end_time, format_frequency, format_missed_times, user_at_host,
 };
 use crate::output::text::{format_duration, format_time_with_zone, sanitize};
-use crate::records::{Mark, MarkKind};
-use crate::schedule::ScheduleState;
+use crate::records::{Job, Mark, MarkKind};
 use crate::script::redirections::file_for_errors;
 use crate::system::moment::HostTime;
 use crate::views::endings::{outcome_label, reason_without_key, stop_remark};
@@ -430,26 +429,26 @@ impl Card {
     }
 
     /// Adds the next due time, the last ones that had no run, and a suspicion of two jobs.
-    fn add_due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
+    fn add_due_times(&mut self, schedule: &Job, now: HostTime) {
         let every = format_frequency(schedule);
-        let due = match schedule.job.overdue_by() {
+        let due = match schedule.overdue_by() {
             Some(late) => format!("{every}; overdue for {}", format_duration(late)),
             None => format!(
                 "{}, {every}",
-                format_time_with_zone(schedule.job.first_open_due_time(), schedule.job.now)
+                format_time_with_zone(schedule.first_open_due_time(), schedule.now)
             ),
         };
         self.add_field("due", &due);
 
-        let coming = schedule.job.next_future_due_time();
-        if coming != schedule.job.first_open_due_time() || schedule.job.is_overdue() {
-            self.add_field("next due", &format_time_with_zone(coming, schedule.job.now));
+        let coming = schedule.next_future_due_time();
+        if coming != schedule.first_open_due_time() || schedule.is_overdue() {
+            self.add_field("next due", &format_time_with_zone(coming, schedule.now));
         }
 
-        if let Some(missed) = schedule.last_gap() {
+        if let Some(missed) = schedule.gaps.last {
             self.add_field("missed", &format_missed_times(missed, now));
         }
-        if let Some(last) = schedule.job.records.restarts().last() {
+        if let Some(last) = schedule.restarts().last() {
             self.add_field("restarted", &describe_restart(last, now));
         }
         if let Some(overrun) = schedule.overrun() {

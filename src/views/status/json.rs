@@ -6,8 +6,7 @@ use super::{idle_state, state_of_service};
 use crate::health::Diagnosis;
 use crate::lock::{Key, to_millis};
 use crate::output::text::rfc3339;
-use crate::records::Service;
-use crate::schedule::ScheduleState;
+use crate::records::{Job, Service};
 use crate::system::moment::HostTime;
 
 /// An object of `status --json`, with the diagnosis of its key.
@@ -71,19 +70,19 @@ struct NoLease {
 
 impl<'a> ScheduleJson<'a> {
     /// Returns the JSON form of a schedule.
-    pub(crate) fn new(schedule: &'a ScheduleState, now: HostTime) -> Self {
-        let success = schedule.job.last_success();
-        let by_own_clock = |at| now - schedule.job.now.since(at);
+    pub(crate) fn new(schedule: &'a Job, now: HostTime) -> Self {
+        let success = schedule.last_success();
+        let by_own_clock = |at| now - schedule.now.since(at);
         Self {
-            key: schedule.job.key(),
+            key: &schedule.key,
             state: idle_state(schedule),
-            host: schedule.job.last_host(),
-            every_ms: to_millis(schedule.job.interval()),
+            host: schedule.last_host(),
+            every_ms: to_millis(schedule.interval()),
             last_success_at: success.and_then(|(_, at)| rfc3339(by_own_clock(at))),
-            cron: schedule.job.calendar.as_ref().map(ToString::to_string),
-            due_at: rfc3339(schedule.job.first_open_due_time()),
-            missed: schedule.last_gap().map_or(0, |missed| missed.total),
-            last_missed_at: schedule.last_gap().and_then(|missed| rfc3339(missed.last)),
+            cron: schedule.times.calendar.as_ref().map(ToString::to_string),
+            due_at: rfc3339(schedule.first_open_due_time()),
+            missed: schedule.gaps.last.map_or(0, |missed| missed.total),
+            last_missed_at: schedule.gaps.last.and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",
             lease: NoLease::default(),
         }

@@ -168,7 +168,7 @@ impl<'a> Sections<'a> {
             overview
                 .schedules
                 .iter()
-                .map(|state| state.job.key())
+                .map(|state| &state.key)
                 .collect::<Vec<_>>()
         } else {
             scheduled
@@ -243,7 +243,7 @@ impl<'a> Sections<'a> {
         let schedules = &self.overview.schedules;
         let new = schedules
             .iter()
-            .filter(|schedule| self.overview.facts(schedule.job.key()).has_never_started())
+            .filter(|schedule| self.overview.facts(&schedule.key).has_never_started())
             .count();
         let on_time = schedules.len() - new;
 

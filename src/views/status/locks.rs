@@ -11,7 +11,7 @@ use crate::output::screen::{Screen, Tone};
 use crate::output::sentences::{format_end_time, format_frequency, user_at_host};
 use crate::output::table::{self, KEEP_WHOLE, TableColumn, column};
 use crate::output::text::{format_duration, format_time_with_zone};
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 use crate::system::moment::HostTime;
 
 /// The rows of a key in the same state, or its schedule. A service without a lease has neither,
@@ -20,7 +20,7 @@ pub(super) struct LockLine<'a> {
     pub key: &'a Key,
     state: &'static str,
     rows: Vec<&'a Holder>,
-    pub schedule: Option<&'a ScheduleState>,
+    pub schedule: Option<&'a Job>,
     pub is_in_trouble: bool,
 }
 
@@ -166,15 +166,15 @@ fn row(line: &LockLine<'_>, overview: &Overview) -> (Vec<String>, Tone) {
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.
-pub(crate) fn describe_last_success(schedule: &ScheduleState, now: HostTime) -> String {
-    let at = format_time_with_zone(schedule.job.done_or_created_at(), now);
+pub(crate) fn describe_last_success(schedule: &Job, now: HostTime) -> String {
+    let at = format_time_with_zone(schedule.done.since, now);
     let every = format_frequency(schedule);
-    if let Some(resolution) = &schedule.job.records.resolution {
+    if let Some(resolution) = &schedule.done.resolution {
         let at = format_time_with_zone(resolution.at, now);
         return format!("resolved {at}, due {every}");
     }
 
-    match schedule.job.last_host() {
+    match schedule.last_host() {
         Some(host) => format!("last ok {at} on {host}, due {every}"),
         None => format!("no success since {at}, due {every}"),
     }
@@ -184,12 +184,11 @@ pub(crate) fn describe_last_success(schedule: &ScheduleState, now: HostTime) -> 
 fn detail_cells(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     if let Some(schedule) = line.schedule {
         let age = schedule
-            .job
             .overdue_by()
-            .unwrap_or(schedule.job.time_since_done_or_created());
+            .unwrap_or(schedule.time_since_done_or_created());
         let is_new = overview.facts(line.key).has_never_started()
-            && !schedule.job.is_overdue()
-            && schedule.job.records.resolution.is_none();
+            && !schedule.is_overdue()
+            && schedule.done.resolution.is_none();
         let last_run = if is_new {
             format!("not run yet, due {}", format_frequency(schedule))
         } else {

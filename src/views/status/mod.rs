@@ -12,11 +12,11 @@ pub(crate) use self::card::{
 pub(crate) use self::json::{Diagnosed, ScheduleJson, ServiceJson};
 pub(crate) use self::list::{KeyedLine, keyed_lines, list_text};
 pub(super) use self::locks::describe_last_success;
-use crate::schedule::ScheduleState;
+use crate::records::Job;
 
 /// Returns the state of a scheduled key that nobody holds.
-fn idle_state(schedule: &ScheduleState) -> &'static str {
-    if schedule.job.is_overdue() {
+fn idle_state(schedule: &Job) -> &'static str {
+    if schedule.is_overdue() {
         "overdue"
     } else {
         "idle"

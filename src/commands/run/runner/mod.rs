@@ -26,7 +26,8 @@ use crate::lease::call::{Call, Reply};
 use crate::lease::events::Incoming;
 use crate::lock::{End, Entry, Owner};
 use crate::output::{self};
-use crate::schedule::{ScheduleState, ScheduledStart};
+use crate::records::Job;
+use crate::schedule::ScheduledStart;
 use crate::store::{Released, RunContext};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
@@ -160,8 +161,8 @@ impl<'a> Runner<'a> {
         }
 
         Ok(match self.read_schedule()? {
-            Some(state) if state.job.is_own_command(&self.setup.claimant) => {
-                let start = ScheduledStart::starting_at(state.job.every(), clock::host_time());
+            Some(state) if state.is_own_command(&self.setup.claimant) => {
+                let start = ScheduledStart::starting_at(state.every(), clock::host_time());
                 Some(start.period())
             }
             _ => None,
@@ -169,7 +170,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns the key's schedule, if it has one and the store answers before the first renewal is due.
-    fn read_schedule(&mut self) -> io::Result<Option<Box<ScheduleState>>> {
+    fn read_schedule(&mut self) -> io::Result<Option<Box<Job>>> {
         let until = self.sent + self.spec.plan.lease.timeline.call_timeout();
         let events = &mut self.setup.events;
         events.send_call(Call::ReadSchedule(self.record.grant.key.clone()));

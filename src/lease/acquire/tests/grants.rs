@@ -1,8 +1,8 @@
 //! Grants, slots, blocks and earlier successes.
 
 use super::*;
-use crate::lock::Now;
-use crate::lock::rules::Rows;
+use crate::records::Job;
+use crate::system::moment::StoreTime;
 
 #[test]
 fn a_free_key_is_granted_and_the_lease_counts_from_the_request() {
@@ -133,8 +133,8 @@ fn checked_in(step: Step) -> Reply {
     let Step::Ask(Call::CheckIn(start)) = step else {
         panic!("not a check-in: {step:?}");
     };
-    let schedule = start.apply(&mut Rows::new(), Now::default());
-    Reply::CheckedIn(Ok(Box::new(schedule)))
+    let mut job = Job::unknown(start.key.clone(), StoreTime::EPOCH);
+    Reply::CheckedIn(Ok(Box::new(job.check_in(&start, &[]))))
 }
 
 #[test]

@@ -117,7 +117,7 @@ impl Player<'_> {
             record
                 .suspected
                 .extend(schedule.advice().suspicion().map(|_| at));
-            let gap = schedule.last_gap();
+            let gap = schedule.gaps.last;
             record
                 .gaps
                 .extend(gap.map(|gap| (gap.first.unix_millis(), gap.last.unix_millis())));

@@ -65,7 +65,7 @@ fn is_repeated_time(time: &ZonedDateTime) -> bool {
 
 impl Calendar {
     /// Returns the checksum of the time fields, by which the records name a crontab line.
-    pub(in crate::schedule) fn line_checksum(&self) -> u32 {
+    pub(crate) fn line_checksum(&self) -> u32 {
         crc32fast::hash(self.fields().as_bytes())
     }
 
@@ -82,7 +82,7 @@ impl Calendar {
         self.in_zone(self.zone.as_ref().unwrap_or(zone).clone())
     }
 
-    pub(in crate::schedule) fn in_zone(&self, zone: TimeZone) -> Self {
+    pub(crate) fn in_zone(&self, zone: TimeZone) -> Self {
         Self {
             zone: Some(zone),
             ..self.clone()
@@ -105,13 +105,13 @@ impl Calendar {
     }
 
     /// Returns the zone's offset from UTC at a moment, in seconds.
-    pub(in crate::schedule) fn utc_offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
+    pub(crate) fn utc_offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
         let moment = Timestamp::from_millisecond(moment.unix_millis()).unwrap_or(Timestamp::MAX);
         self.zone().to_offset(moment).seconds()
     }
 
     /// Returns the offset from UTC, if the zone has no name by which another host could find it.
-    pub(in crate::schedule) fn offset_of_unnamed_zone(&self, moment: HostTime) -> Option<i32> {
+    pub(crate) fn offset_of_unnamed_zone(&self, moment: HostTime) -> Option<i32> {
         match self.zone().iana_name() {
             Some(_) => None,
             None => Some(self.utc_offset(moment)),
@@ -120,11 +120,7 @@ impl Calendar {
 
     /// Gives a calendar without a zone the fixed `offset` that was recorded for `moment`. Keeps the local
     /// zone if it has the same offset then, because a real zone also knows when the clocks change.
-    pub(in crate::schedule) fn with_default_offset(
-        self,
-        offset: Option<i32>,
-        moment: HostTime,
-    ) -> Self {
+    pub(crate) fn with_default_offset(self, offset: Option<i32>, moment: HostTime) -> Self {
         if self.zone.is_none()
             && let Some(seconds) = offset
             && seconds != self.utc_offset(moment)

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, is_default};
+use super::codec::{self, Record, is_default};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, LEDGER_SLOTS, Now};
 use crate::system::moment::StoreTime;
@@ -31,6 +31,16 @@ pub(crate) struct Conversion {
     /// The checksums of the jobs that run on one host, and of the others, the latest answers first.
     pub one_host: Vec<u32>,
     pub every_host: Vec<u32>,
+}
+
+impl Record for Conversion {
+    fn drop_least_important(&mut self) -> bool {
+        if self.one_host.len() > self.every_host.len() {
+            self.one_host.pop().is_some()
+        } else {
+            self.every_host.pop().is_some()
+        }
+    }
 }
 
 impl Conversion {
@@ -66,18 +76,9 @@ impl Conversion {
         all.every_host
             .extend(self.unanswered_jobs(earlier.every_host));
 
-        while !codec::fits_in_row(&all) {
-            let longer = if all.one_host.len() > all.every_host.len() {
-                &mut all.one_host
-            } else {
-                &mut all.every_host
-            };
-            if longer.pop().is_none() {
-                return;
-            }
+        if all.fit() {
+            rows.insert(slot, codec::json_row(key, slot, &codec::encode(&all), now));
         }
-
-        rows.insert(slot, codec::json_row(key, slot, &codec::encode(&all), now));
     }
 
     /// Returns those of `jobs` for which this conversion has no answer.

@@ -12,21 +12,21 @@ use crate::lock::{Claimant, Grant, Key, Now, Owner, Row, SCHEDULE_SLOT, TEXT_MAX
 /// The room in a row's four text columns, in characters.
 pub(super) const ROW_CHARS: usize = 4 * TEXT_MAX_CHARS;
 
-pub(super) fn encode(record: &impl Serialize) -> String {
+pub(in crate::records) fn encode(record: &impl Serialize) -> String {
     // Only a map whose keys are not strings could fail, and no record has one.
     serde_json::to_string(record).unwrap_or_default()
 }
 
-pub(super) fn decode<T: DeserializeOwned + Default>(json: &str) -> T {
+pub(in crate::records) fn decode<T: DeserializeOwned + Default>(json: &str) -> T {
     serde_json::from_str(json).unwrap_or_default()
 }
 
-pub(super) fn fits_in_row(record: &impl Serialize) -> bool {
+pub(in crate::records) fn fits_in_row(record: &impl Serialize) -> bool {
     encode(record).chars().count() <= ROW_CHARS
 }
 
 /// Returns whether a field can be left out of the JSON.
-pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(in crate::records) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
@@ -59,38 +59,62 @@ pub(super) fn decode_row<T: DeserializeOwned + Default>(row: &Row) -> T {
     decode(&[&*columns.host, &columns.user, &columns.command, note].concat())
 }
 
-/// Reads a record that belongs to a schedule. If the key has no schedule, the record reads as
-/// empty, because the `retire` of earlier versions leaves it behind.
-pub(super) fn read_beside_schedule<T: DeserializeOwned + Default>(rows: &Rows, slot: u16) -> T {
-    match rows.get(&slot) {
-        Some(row) if rows.contains_key(&SCHEDULE_SLOT) => decode_row(row),
-        _ => T::default(),
+/// JSON that has to fit into one row.
+pub(in crate::records) trait Record: Serialize + Sized {
+    /// Removes the one fact that can best be spared. Returns `false` if none is left.
+    fn drop_least_important(&mut self) -> bool {
+        false
+    }
+
+    /// Drops facts until the record fits. Returns whether it does.
+    fn fit(&mut self) -> bool {
+        while !fits_in_row(self) {
+            if !self.drop_least_important() {
+                return false;
+            }
+        }
+        true
     }
 }
 
-/// Writes a record that belongs to a schedule, if it has changed. An empty record has no row.
-pub(super) fn write_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, now: Now)
-where
-    T: Serialize + DeserializeOwned + Default + PartialEq,
+/// A record in a slot beside a job's schedule.
+pub(in crate::records) trait JobRecord:
+    Record + DeserializeOwned + Default + PartialEq
 {
-    if !is_default(record) {
-        update_beside_schedule(rows, slot, record, now);
-    } else if rows.contains_key(&SCHEDULE_SLOT) {
-        rows.remove(&slot);
+    const SLOT: u16;
+
+    /// Deleting a row costs a run another commit, so a record that is often empty for a while keeps it.
+    const IS_DELETED_IF_EMPTY: bool = false;
+
+    fn read(rows: &Rows) -> Self {
+        rows.get(&Self::SLOT).map(decode_row).unwrap_or_default()
+    }
+
+    /// Writes as much as fits, unless that is stored already, or the key has no schedule.
+    fn write(mut self, rows: &mut Rows, now: Now) {
+        let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
+            return;
+        };
+
+        let fits = self.fit();
+        if Self::IS_DELETED_IF_EMPTY && is_default(&self) {
+            rows.remove(&Self::SLOT);
+        } else if self != Self::read(rows) {
+            let json = if fits { encode(&self) } else { "{}".into() };
+            let row = json_row(&schedule.grant.key, Self::SLOT, &json, now);
+            rows.insert(Self::SLOT, row);
+        }
     }
 }
 
-/// Like `write_beside_schedule`, but a record that has become empty keeps its row.
-pub(super) fn update_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, now: Now)
-where
-    T: Serialize + DeserializeOwned + Default + PartialEq,
-{
-    if let Some(schedule) = rows.get(&SCHEDULE_SLOT)
-        && *record != read_beside_schedule(rows, slot)
-    {
-        let row = json_row(&schedule.grant.key, slot, &encode(record), now);
-        rows.insert(slot, row);
-    }
+/// Removes the oldest entry of a list. Returns whether there was one.
+pub(super) fn drop_first<T>(list: &mut Vec<T>) -> bool {
+    list.drain(..list.len().min(1)).count() > 0
+}
+
+/// Removes the oldest entries of a list, so that at most `count` remain.
+pub(crate) fn keep_last<T>(list: &mut Vec<T>, count: usize) {
+    list.drain(..list.len().saturating_sub(count));
 }
 
 #[cfg(test)]
