@@ -177,27 +177,6 @@ impl<'a> HostsView<'a> {
             })
             .collect();
 
-        // A stale host of version 0.2.11 may be known only from the journal.
-        for problem in self.problems {
-            let name = problem.host.as_str();
-            let is_listed = self.fleet.all_hosts().any(|host| host.name == name)
-                || rows.iter().any(|row| row.host == Some(name));
-            if !is_listed {
-                rows.push(HostJson {
-                    host: Some(name),
-                    names: vec![name],
-                    last_seen: rfc3339(problem.seen_at),
-                    version: None,
-                    jobs: problem.keys.len(),
-                    may_have_more_jobs: true,
-                    differences: vec![format!(
-                        "other times for {}",
-                        jobs_phrase(&problem.keys, true)
-                    )],
-                    problems: self.problems_json(&[name]),
-                });
-            }
-        }
         rows.sort_by_key(|row| (row.problems.is_empty(), row.host));
 
         if !self.fleet.short_lived.is_empty() {

@@ -15,8 +15,8 @@ const THREE: [&str; 3] = ["web-1", "web-2", "web-3"];
 #[derive(Default)]
 struct Fleet {
     key: TestKey,
-    /// The hosts with version 0.2.11, which write no roster.
-    old_hosts: Vec<&'static str>,
+    /// The hosts that fail to add their starts to the roster.
+    unrecorded_hosts: Vec<&'static str>,
     reported: BTreeSet<String>,
     writes: usize,
     runs: u64,
@@ -51,8 +51,11 @@ impl Fleet {
                 .check_out(&lease(self.runs, 0), 0, &answer.start, minute);
         }
 
-        let is_old = self.old_hosts.contains(&start.identity.host.as_str());
-        if let Some(sighting) = Sighting::if_needed(&key_name(), &answer.start).filter(|_| !is_old)
+        let is_unrecorded = self
+            .unrecorded_hosts
+            .contains(&start.identity.host.as_str());
+        if let Some(sighting) =
+            Sighting::if_needed(&key_name(), &answer.start).filter(|_| !is_unrecorded)
         {
             self.writes += 1;
             self.key
@@ -92,11 +95,8 @@ impl Fleet {
 
 #[test]
 fn a_host_that_keeps_the_old_time_is_reported_after_a_day() {
-    for (hour, old_hosts) in [(3, vec![]), (4, vec![]), (4, vec!["web-3"])] {
-        let mut fleet = Fleet {
-            old_hosts,
-            ..Fleet::default()
-        };
+    for hour in [3, 4] {
+        let mut fleet = Fleet::default();
         for day in 1..=3 {
             fleet.night(day, 2, &THREE);
         }
@@ -244,9 +244,9 @@ fn a_lost_host_is_quiet_if_a_standby_is_left_or_it_was_retired() {
 }
 
 #[test]
-fn a_host_that_has_gone_back_to_the_last_release_is_not_lost_if_it_runs_the_job() {
+fn a_host_whose_starts_miss_the_roster_is_not_lost_if_it_runs_the_job() {
     let mut fleet = Fleet::after_nights(10, &THREE[..2]);
-    fleet.old_hosts.push("web-2");
+    fleet.unrecorded_hosts.push("web-2");
     for day in 11..=20 {
         let hosts = if day % 3 == 0 {
             ["web-2", "web-1"]
@@ -365,7 +365,7 @@ fn a_host_is_forgotten_after_thirty_days_and_three_due_times() {
 }
 
 #[test]
-fn a_roster_that_the_last_release_has_left_behind_is_discarded() {
+fn a_roster_that_an_earlier_version_has_left_behind_is_discarded() {
     let mut fleet = Fleet::after_nights(10, &THREE);
     for slot in retired_slots().filter(|slot| *slot != ROSTER_SLOT) {
         fleet.key.rows.remove(&slot);
