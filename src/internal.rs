@@ -52,8 +52,39 @@ pub mod option_file {
 pub mod schedule {
     use std::time::Duration;
 
-    use crate::lock::Key;
+    use crate::lock::{Grant, Key};
     use crate::records::Job;
+    use crate::schedule::{CheckIn, Every, ScheduledStart, Stage};
+    use crate::store::{Backend, StoreError};
+    use crate::system::clock;
+
+    /// Checks in with a shared lease, as a start of a job with these crontab fields does. Returns
+    /// whether it may run the job.
+    ///
+    /// # Errors
+    ///
+    /// If the store fails.
+    pub fn begin_overlapping_run(
+        store: &mut dyn Backend,
+        grant: &Grant,
+        fields: &str,
+    ) -> Result<bool, StoreError> {
+        let Ok(calendar) = fields.parse() else {
+            return Ok(false);
+        };
+        let mut start = ScheduledStart::starting_at(Every::Calendar(calendar), clock::host_time());
+        start.identity.id = grant.slot.into();
+        start.identity.job.host = format!("host-{}", grant.slot);
+        start.allow_overlap();
+
+        let answer = store.check_in(&CheckIn {
+            key: grant.key.clone(),
+            start,
+            waited: Duration::ZERO,
+            stage: Stage::Granted(grant.token),
+        })?;
+        Ok(answer.skip_reason.is_none())
+    }
 
     /// What the contract suite checks of a stored schedule.
     #[derive(Debug, PartialEq, Eq)]

@@ -187,6 +187,11 @@ pub(crate) fn advice(error: &clap::Error, command: &str) -> Option<String> {
             format!("put -- before the command: --wait -- {value}")
         }
         (ErrorKind::ValueValidation, _) if takes_duration => advice_on_months(value)?,
+        (ErrorKind::ArgumentConflict, "run") if is_about_needless_slots(error) => {
+            "neither a scheduled job nor a shared lock has slots; with --every and --shared, \
+             --timeout limits how many runs overlap"
+                .to_owned()
+        }
         (ErrorKind::UnknownArgument, "run") if argument == "--schedule" => {
             "the schedule goes after --every: --every '0 2 * * *'".to_owned()
         }
@@ -230,6 +235,14 @@ fn error_detail(error: &clap::Error, kind: ContextKind) -> &str {
         Some(ContextValue::String(text)) => text,
         _ => "",
     }
+}
+
+fn is_about_needless_slots(error: &clap::Error) -> bool {
+    let options: String = [ContextKind::InvalidArg, ContextKind::PriorArg]
+        .into_iter()
+        .filter_map(|kind| Some(error.get(kind)?.to_string()))
+        .collect();
+    options.contains("--slots") && (options.contains("--shared") || options.contains("--every"))
 }
 
 /// Returns whether an option is among the missing arguments that an error lists.

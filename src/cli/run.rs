@@ -105,7 +105,10 @@ pub(crate) struct RunOptions {
         conflicts_with_all = ["every", "shared", "slots", "slot_by", "reentrant"])]
     pub order: Option<u64>,
     /// Take a shared lock: other holders with --shared may run at the same time, but no others
-    #[arg(long, help_heading = "Lock", conflicts_with_all = ["every", "once_per", "slots", "slot_by"])]
+    ///
+    /// With --every, each due time starts once, even if earlier runs are still going. That needs
+    /// crontab fields and --timeout.
+    #[arg(long, help_heading = "Lock", conflicts_with_all = ["once_per", "slots", "slot_by"])]
     pub shared: bool,
     /// With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h
     #[arg(long, value_name = "D", value_parser = parse_up_to_a_year, help_heading = "Lock")]
@@ -167,6 +170,8 @@ impl RunOptions {
     pub(crate) fn derive_ttl(&mut self, enclosing: Option<Duration>) {
         let wait = self.lock.wait.flatten();
         let own = match &self.every {
+            // Nobody takes over from such a run, so its lease may as well outlast a short outage.
+            Some(_) if self.shared => Some(Ttl::default_within([])),
             Some(every) => Some(every.default_ttl(wait.into_iter().chain(self.grace))),
             None if self.once => Some(Ttl::default_within(wait.map(|wait| wait / 2))),
             None => None,
@@ -190,8 +195,19 @@ impl RunOptions {
         }
     }
 
+    /// Returns whether this is a scheduled job whose runs may overlap.
+    pub(crate) fn may_overlap(&self) -> bool {
+        self.every.is_some() && self.shared
+    }
+
     /// Returns why the options do not fit together, where that depends on their values.
     fn conflict(&self) -> Option<&'static str> {
+        if self.may_overlap()
+            && let Some(why) = self.conflict_with_overlap()
+        {
+            return Some(why);
+        }
+
         let has_calendar = matches!(self.every, Some(Every::Calendar(_)));
         if self.at_most_once && !has_calendar {
             return Some(
@@ -209,6 +225,26 @@ impl RunOptions {
         }
 
         None
+    }
+
+    fn conflict_with_overlap(&self) -> Option<&'static str> {
+        Some(if matches!(self.every, Some(Every::Interval(_))) {
+            "with --shared, --every needs crontab fields, such as '* * * * *', because hosts cannot \
+             agree on the due times of an interval"
+        } else if self.tries.is_some() {
+            "--every with --shared starts each due time only once, so it cannot be used with --tries"
+        } else if !self.lock.at_least.is_zero() {
+            "--every with --shared cannot be used with --at-least, because a key that stays closed \
+             would cost later due times their runs"
+        } else if !self.lock.lock_delay.is_zero() {
+            "--every with --shared cannot be used with --lock-delay, because no host takes over from \
+             a run that has lost its lease"
+        } else if self.timeout.is_none() || self.has_default_timeout {
+            "--every with --shared needs --timeout on the command line, or runs that hang would \
+             pile up; choose more than your longest task takes"
+        } else {
+            return None;
+        })
     }
 }
 
@@ -279,6 +315,22 @@ mod tests {
         }
         let why = mistake("-k k -qn true -- job").expect("a mistake");
         assert!(why.contains(" -n takes no value"), "{why}");
+    }
+
+    #[test]
+    fn what_does_not_fit_overlapping_runs_is_refused_with_its_reason() {
+        let overlapping = |options| mistake(&format!("-k k --shared {options} -- job"));
+        assert_eq!(overlapping("--every @hourly --timeout 1h"), None);
+        for (options, reason) in [
+            ("--every 1h --timeout 1h", "cannot agree"),
+            ("--every @hourly --timeout 1h --tries 1", "only once"),
+            ("--every @hourly --timeout 1h --at-least 1m", "stays closed"),
+            ("--every @hourly --timeout 1h --lock-delay 1m", "takes over"),
+            ("--every @hourly", "pile up"),
+        ] {
+            let why = overlapping(options).expect(options);
+            assert!(why.contains(reason), "{why}");
+        }
     }
 
     #[test]

@@ -26,6 +26,9 @@ static ACQUIRE: LazyLock<Command> = LazyLock::new(|| subcommand_definition("acqu
 /// `timeout`, are left out like any other conflicting default.
 const NOT_FOR_SERVICES: [&str; 4] = ["wait", "no-wait", "leftovers", "at-most-once"];
 
+/// Settings that a job with `--every` and `--shared` would refuse. They may be meant for all keys.
+const NOT_FOR_OVERLAPPING_RUNS: [&str; 3] = ["tries", "at-least", "lock-delay"];
+
 fn subcommand_definition(name: &str) -> Command {
     let mut command = cli::command_for(name)
         .find_subcommand(name)
@@ -68,6 +71,10 @@ pub(crate) fn with_defaults(
 
     if command.get_name() == "run" && given.get_flag("service") {
         defaults.retain(|default| !NOT_FOR_SERVICES.contains(&default.entry.name.as_str()));
+    }
+
+    if command.get_name() == "run" && given.get_flag("shared") && given.contains_id("every") {
+        defaults.retain(|default| !NOT_FOR_OVERLAPPING_RUNS.contains(&default.entry.name.as_str()));
     }
 
     // A default `at-most-once` for all keys must not cause an error for jobs without `--every`.
@@ -208,10 +215,12 @@ pub(super) fn defaults_for<'a>(
 /// Returns whether two options exclude each other. Only one of them declares it.
 fn are_in_conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
     // With `--every`, `--wait` limits how late the job may start. A default `wait` is not meant as
-    // such a limit.
+    // such a limit. Nor is a default `shared` meant to let the runs of a scheduled job overlap.
     let names = [a, b].map(|option| option.get_id().as_str());
-    matches!(names, ["every", "wait"] | ["wait", "every"])
-        || command.get_arg_conflicts_with(a).contains(&b)
+    matches!(
+        names,
+        ["every", "wait" | "shared"] | ["wait" | "shared", "every"]
+    ) || command.get_arg_conflicts_with(a).contains(&b)
         || command.get_arg_conflicts_with(b).contains(&a)
 }
 

@@ -31,8 +31,30 @@ pub(crate) struct Facts<'a> {
 }
 
 impl<'a> Facts<'a> {
-    /// Returns how long the job usually takes.
+    /// Returns whether the job has `--every` and `--shared`.
+    pub(crate) fn has_overlapping_runs(&self) -> bool {
+        // A run whose program could not be started leaves no record of that in the schedule.
+        let last = self.past.last.as_ref();
+        let is_in_history =
+            self.past.due.is_some() && last.is_some_and(|run| run.grant.is_shared());
+        self.schedule
+            .is_some_and(|state| is_in_history || state.has_overlapping_runs())
+    }
+
+    /// Returns the rows that bear on the job's state now. An overlapping run no longer does once the
+    /// schedule has moved on from its due time.
+    pub(crate) fn current_rows(&self) -> impl Iterator<Item = &'a Holder> + use<'a> {
+        let schedule = self.schedule;
+        self.rows
+            .iter()
+            .filter(move |row| !schedule.is_some_and(|state| state.has_moved_on_from(row)))
+    }
+
+    /// Returns how long the job usually takes. Overlapping runs do different work each time.
     pub(crate) fn usual_duration(&self) -> Option<Duration> {
+        if self.has_overlapping_runs() {
+            return None;
+        }
         self.past.usual.or_else(|| self.schedule?.last_duration())
     }
 
@@ -41,6 +63,16 @@ impl<'a> Facts<'a> {
     pub(crate) fn stuck_run(&self) -> Option<&Holder> {
         if self.service.is_some() {
             return None;
+        }
+
+        if let Some(state) = self.schedule
+            && let Some(run) = self.rows.iter().find(|row| {
+                row.is_running()
+                    && state.is_overlapping_run(row)
+                    && remaining_time_limit(row).is_none()
+            })
+        {
+            return Some(run);
         }
 
         let run = self.oldest_row(Holder::is_running)?;
@@ -114,7 +146,7 @@ impl<'a> Facts<'a> {
         let was_due = self
             .schedule
             .is_some_and(|state| state.was_due_after(moment));
-        was_due && !self.rows.iter().any(Holder::is_running)
+        was_due && !self.current_rows().any(Holder::is_running)
     }
 
     /// Returns whether the key has a mismatch that is current or has recurred.
@@ -173,10 +205,9 @@ impl<'a> Facts<'a> {
                 .is_some_and(|service| service.has_unnoted_block(self.rows))
     }
 
-    /// Returns the row that has been held longest, among those that pass a test.
+    /// Returns the row that has been held longest, among the current ones that pass a test.
     pub(crate) fn oldest_row(&self, test: impl Fn(&Holder) -> bool) -> Option<&Holder> {
-        self.rows
-            .iter()
+        self.current_rows()
             .filter(|row| test(row))
             .max_by_key(|row| row.held)
     }
@@ -204,6 +235,10 @@ impl<'a> Facts<'a> {
 
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
+            // The failure of a long run is a gap by now, and an earlier run may succeed after a failure.
+            if self.has_overlapping_runs() {
+                return schedule.failed_at().is_none();
+            }
             schedule.has_success_or_resolution() && schedule.done.since >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
@@ -228,8 +263,7 @@ impl<'a> Facts<'a> {
 
     /// Returns whether a run has let its lease expire, and nobody has recorded its end yet.
     pub(crate) fn has_dead_run(&self) -> bool {
-        self.rows
-            .iter()
+        self.current_rows()
             .any(|row| row.state == State::Expired && row.kind == Kind::Run)
     }
 

@@ -166,6 +166,7 @@ pub(crate) fn dropped_start_warning(
             let ended = format_time_with_zone(now - *ago, now);
             format!("{host} finished it at {ended}")
         }
+        (SkipReason::Started { host }, _) => format!("{host} has started it"),
         (_, Some(row)) => format!("{} is running it", row.claimant.host),
         (_, None) => "another host is running it".to_owned(),
     };

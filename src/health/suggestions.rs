@@ -224,6 +224,9 @@ impl<'a> Rerun<'a> {
         kind: DiagnosisKind,
         headline: &str,
     ) -> Diagnosis {
+        if facts.has_overlapping_runs() {
+            return diagnosis_without_rerun(facts, kind, headline);
+        }
         // Under `--at-most-once`, a waiting host will not rerun the job, so do not advise waiting.
         if let Some(host) = facts.host_of_at_most_once_run()
             && !facts.is_held()
@@ -309,6 +312,22 @@ impl<'a> Rerun<'a> {
     }
 }
 
+/// A job whose runs overlap picks its tasks by the clock, so another run would not make up for this one.
+fn diagnosis_without_rerun(facts: Facts<'_>, kind: DiagnosisKind, headline: &str) -> Diagnosis {
+    let step = match kind {
+        DiagnosisKind::Failing => {
+            "fix the cause; the job starts again at its next due time".to_owned()
+        }
+        DiagnosisKind::HostDied => {
+            "check which tasks were cut short; the job starts again at its next due time".to_owned()
+        }
+        _ => advice_if_key_is_busy(facts, kind).unwrap_or_else(|| {
+            "check which tasks have not run; the job starts again at its next due time".to_owned()
+        }),
+    };
+    Diagnosis::new(kind, headline, &step)
+}
+
 pub(super) fn resolve_command(facts: Facts<'_>) -> String {
     facts.suggester.command_for_key("resolve", facts.key) + " --reason TEXT"
 }
@@ -372,6 +391,10 @@ fn advice_if_key_is_busy(facts: Facts<'_>, kind: DiagnosisKind) -> Option<String
 
 /// Adds the check that finds time fields which were edited without their `--every`.
 pub(super) fn with_check_of_crontab(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    if facts.has_overlapping_runs() {
+        return diagnosis;
+    }
+
     let check = format!(
         "crontab -l | {}",
         facts.suggester.command("crontab --check")

@@ -41,6 +41,10 @@ pub(crate) enum Call {
     /// Record the end of a scheduled run in its schedule, then release the lease. The store may keep
     /// the context too, and then ignores [`Call::KeepContext`].
     FinishScheduled(Box<ScheduledStart>, End, Box<Entry>, RunContext),
+    /// Record a success in the schedule for an overlapping run that is still going, and keep its lease.
+    CountAsSuccess(Box<ScheduledStart>, Box<Entry>),
+    /// Record the due times of the overlapping runs whose leases have expired. A failure is not reported.
+    NoteDeadRuns(Key),
     /// Remember the success of `--once`, then release the lease.
     FinishOnce(Box<Entry>),
     /// Record the end of a lease that is already over.
@@ -84,7 +88,10 @@ pub(crate) enum Reply {
     Released(Result<Released>),
     /// To the same calls, if the store has made the change but its replicas have not confirmed it.
     Unconfirmed(Released, StoreError),
-    /// To [`Call::Record`], [`Call::KeepOutput`], [`Call::KeepContext`] and [`Call::NoteHost`].
+    /// To [`Call::CountAsSuccess`].
+    CountedAsSuccess(Result<()>),
+    /// To [`Call::Record`], [`Call::KeepOutput`], [`Call::KeepContext`], [`Call::NoteHost`] and
+    /// [`Call::NoteDeadRuns`].
     Recorded(Result<()>),
     /// To [`Call::Skip`].
     Skipped(Result<()>),
@@ -142,6 +149,16 @@ impl Call {
             Self::FinishOnce(entry) => {
                 let answer = release_and_mark_done(store, &entry);
                 confirm_end_on_replicas(store, answer)
+            }
+            Self::CountAsSuccess(start, entry) => {
+                Reply::CountedAsSuccess(store.note_run(&entry, &start))
+            }
+            Self::NoteDeadRuns(key) => {
+                let rule = |rows: &mut Rows, now| {
+                    change_job(rows, &key, now, Job::note_dead_overlapping_runs)
+                };
+                store.amend(&key, rule).ok();
+                Reply::Recorded(Ok(()))
             }
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
             Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),

@@ -44,6 +44,10 @@ pub(crate) fn explain_skip(
             )
         }
         SkipReason::Running => explain_busy(key, holders).into(),
+        SkipReason::Started { host } => {
+            let at = format_time_with_zone(start.due_at, clock::host_time());
+            problem!("\"{key}\" was due at {at}, and has already been started on {host}")
+        }
         SkipReason::Overrun => explain_not_run(key, start, explain_busy(key, holders)),
         SkipReason::OutOfTries(count) => {
             let why = problem!(
@@ -89,7 +93,9 @@ pub(crate) fn explain_skip(
 
 /// Says how to run a job whose due time has been dealt with, unless a second run could do harm.
 pub(crate) fn advice_on_second_run(start: &ScheduledStart) -> &'static str {
-    if start.is_for_at_most_once_job() {
+    if start.may_overlap() {
+        "each due time starts only once"
+    } else if start.is_for_at_most_once_job() {
         "the job has --at-most-once, so it must not run again for this due time"
     } else {
         "leave out --every to run it now"

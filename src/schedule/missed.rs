@@ -58,10 +58,14 @@ impl Job {
             return true;
         }
 
-        // The gap of one line may span the successes of another.
-        self.gaps.spans().any(|(first, last)| {
-            last > known && first <= at && !self.has_success_between(first, at)
-        })
+        // The gap of one line may span the successes of another. An overlapping run that fails late
+        // leaves a gap of one due time behind later successes.
+        self.gaps
+            .spans()
+            .filter(|(first, last)| first < last || !self.has_overlapping_runs())
+            .any(|(first, last)| {
+                last > known && first <= at && !self.has_success_between(first, at)
+            })
     }
 
     /// Returns the gravest kind among the gaps after the due time `known`. A forgotten gap counts as lost.

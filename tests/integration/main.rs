@@ -145,6 +145,7 @@ mod commands {
     mod new_jobs;
     mod once_only;
     mod other_runs;
+    mod overlap;
     mod patterns;
     mod pauses;
     mod prefer;

@@ -252,6 +252,7 @@ impl Refused {
         let (kind, exit) = match skip_reason {
             SkipReason::Done { .. }
             | SkipReason::Running
+            | SkipReason::Started { .. }
             | SkipReason::Resolved { .. }
             | SkipReason::Retired => (RefusalKind::Served, Exit::SUCCESS),
             SkipReason::BeforeDeclaration => (RefusalKind::Dropped, Exit::SUCCESS),
@@ -329,14 +330,15 @@ fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bo
     }
 }
 
-/// Returns the command that repeats this run, unless it would be truncated or masked.
+/// Returns the command that repeats this run, unless it would be truncated or masked, or the job picks
+/// its work by the clock.
 fn rerun_line(
     key: &Key,
     start: &ScheduledStart,
     details: &RunDetails,
     command: &[OsString],
 ) -> Option<String> {
-    if !config::is_command_recorded_unchanged(command) {
+    if start.may_overlap() || !config::is_command_recorded_unchanged(command) {
         return None;
     }
 

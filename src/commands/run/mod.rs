@@ -8,6 +8,7 @@ mod mail;
 mod observer;
 mod other_command;
 mod outage;
+mod overlap;
 mod result;
 mod runner;
 mod service;

@@ -156,7 +156,7 @@ impl RunSpec {
             },
             cron: None,
         };
-        if start.is_some_and(ScheduledStart::obeys_at_most_once) {
+        if start.is_some_and(|start| start.obeys_at_most_once() && !start.may_overlap()) {
             details.add_at_most_once();
         }
         details
@@ -222,6 +222,9 @@ impl RunSpec {
                 schema,
             )),
         };
+        if self.claim.terms.is_shared() {
+            start.allow_overlap();
+        }
 
         Some(start.with_candidate_zones(&config::cron_zones()))
     }

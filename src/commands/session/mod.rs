@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use self::needs::{replica_reads, required_capability};
+use self::needs::{replica_reads, required_capabilities};
 pub(super) use self::reads::{FEW_KEYS, last_grant_token, skip_counter_lookback};
 use crate::cli::{Invocation, KeyArgs, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
@@ -23,8 +23,8 @@ use crate::store::{
 pub(super) struct Session {
     pub(super) console: Console,
     pub(super) sources: Sources,
-    /// The capability that the store must have, and the option that requires it.
-    need: Option<(&'static str, Requirement)>,
+    /// The capabilities that the store must have, each with the option that requires it.
+    needs: Vec<(&'static str, Requirement)>,
     /// Whether the command takes a lock, which has to be in the store of the enclosing job.
     takes_lock: bool,
     replica_reads: ReplicaReads,
@@ -50,7 +50,7 @@ impl Session {
     pub(super) fn new(invocation: &Invocation, sources: Sources) -> Self {
         let mut session = Self::from_store_args(invocation.store(), sources);
         session.console.reviews_input = is_config_or_doctor(invocation);
-        session.need = required_capability(invocation);
+        session.needs = required_capabilities(invocation);
         session.takes_lock = matches!(invocation, Invocation::Run(_) | Invocation::Acquire(_));
         session.replica_reads = replica_reads(invocation);
         session
@@ -61,7 +61,7 @@ impl Session {
         Self {
             console: console_for(args),
             sources,
-            need: None,
+            needs: Vec::new(),
             takes_lock: false,
             replica_reads: ReplicaReads::Never,
             replica_warning: None,
@@ -104,7 +104,7 @@ impl Session {
                 self.sources.check_fallback_store(&settings)?;
             }
             self.print_settings_warnings(&settings)?;
-            if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
+            if let Some(why) = store::refusal(&*settings.endpoint, &self.needs) {
                 return Err(ConfigError::Usage(why));
             }
             self.settings = Some(Arc::new(settings));

@@ -16,8 +16,17 @@ pub(super) fn replica_reads(invocation: &Invocation) -> ReplicaReads {
     }
 }
 
-/// Returns the store capability that the command requires, and the option that requires it.
-pub(super) fn required_capability(invocation: &Invocation) -> Option<(&'static str, Requirement)> {
+/// Returns the store capabilities that the command requires, each with the option that requires it.
+pub(super) fn required_capabilities(invocation: &Invocation) -> Vec<(&'static str, Requirement)> {
+    let mut needs = Vec::from_iter(main_requirement(invocation));
+    if matches!(invocation, Invocation::Run(args) if args.may_overlap()) {
+        let overlap = Requirement::Feature(Feature::OverlappingRuns);
+        needs.push(("--every with --shared", overlap));
+    }
+    needs
+}
+
+fn main_requirement(invocation: &Invocation) -> Option<(&'static str, Requirement)> {
     let history = Requirement::Feature(Feature::History);
     Some(match invocation {
         Invocation::Run(args) if args.has_derived_ttl => return None,
@@ -57,8 +66,8 @@ mod tests {
             let matches = cli::command().try_get_matches_from(words).expect(line);
             let invocation = Invocation::from_arg_matches(&matches).expect(line);
             assert_eq!(
-                required_capability(&invocation),
-                Some((option, needed)),
+                required_capabilities(&invocation),
+                [(option, needed)],
                 "{line}"
             );
         }

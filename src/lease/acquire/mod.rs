@@ -129,6 +129,8 @@ enum Purpose {
     /// An attempt at the lock, with this owner id.
     Attempt(Owner),
     Intent,
+    /// The call comes before the takeover of the expired lease in this slot.
+    BeforeTakeover(u16),
     #[default]
     Other,
 }
@@ -291,6 +293,12 @@ impl Acquisition {
         {
             return self.on_intent_declared(now);
         }
+        if let (Purpose::BeforeTakeover(slot), Reply::Recorded(_)) = (&purpose, &reply) {
+            if self.aborted.is_some() {
+                return self.end_after_abort(now);
+            }
+            return self.acquire_unless_marked(Some(*slot), now);
+        }
         if let Reply::Acquired(_) | Reply::Looked(_) = reply {
             self.key.note_read(sent);
         }
@@ -318,6 +326,7 @@ impl Acquisition {
             | Reply::Released(_)
             | Reply::Unconfirmed(..)
             | Reply::Recorded(_)
+            | Reply::CountedAsSuccess(_)
             | Reply::ScheduleRead(_)
             | Reply::Skipped(_)
             | Reply::Peeked { .. }
@@ -471,7 +480,9 @@ impl Acquisition {
         self.last_attempt_at = now;
 
         let mut terms = self.wanted.terms;
-        if let Some(start) = &self.wanted.scheduled_start {
+        if let Some(start) = &self.wanted.scheduled_start
+            && !terms.is_shared()
+        {
             terms.once_per = Some(start.done_row_lifetime(now - self.started));
         }
         let request = Request {

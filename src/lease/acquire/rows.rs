@@ -1,7 +1,8 @@
 //! What a key's rows mean for the acquisition: try again, wait, or give up.
 
 use super::parts::Pending;
-use super::{Acquisition, EXTRA_CALL_TIME, Refusal, Step, WaitLimit};
+use super::{Acquisition, EXTRA_CALL_TIME, Purpose, Refusal, Step, WaitLimit};
+use crate::lease::call::Call;
 use crate::lock::{Grant, Holder, State, Terms};
 use crate::system::clock::Tick;
 
@@ -95,7 +96,13 @@ impl Acquisition {
             && !self.retries.has_tried_to_take_over(&expired)
         {
             let slot = expired.slot;
+            let is_shared = expired.is_shared();
             self.retries.note_takeover(expired);
+            // The lease may be the only trace of an overlapping run that has died.
+            if is_shared {
+                let call = Call::NoteDeadRuns(self.wanted.key.clone());
+                return self.call_store_for(Purpose::BeforeTakeover(slot), call, now);
+            }
             return self.acquire_unless_marked(Some(slot), now);
         }
 

@@ -84,7 +84,10 @@ impl AcquireParams {
 
     /// Adapts the request to a scheduled job, whose due time determines how long to wait.
     pub(crate) fn with_scheduled_start(mut self, start: ScheduledStart) -> Self {
-        self.terms.once_per = Some(start.time_to_next_due());
+        // A `done` row would keep the next due time out of all shared slots.
+        if !self.terms.is_shared() {
+            self.terms.once_per = Some(start.time_to_next_due());
+        }
         self.wait_limit = WaitLimit::For(start.wait_limit());
         self.outwaits_settling = true;
         self.outwaits_outage = true;

@@ -302,6 +302,7 @@ impl HeldLease {
             | Reply::MarkChecked(_)
             | Reply::Queued(_)
             | Reply::Recorded(_)
+            | Reply::CountedAsSuccess(_)
             | Reply::ScheduleRead(_)
             | Reply::UnreportedRun(_)
             | Reply::Skipped(_)

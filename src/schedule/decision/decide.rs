@@ -120,7 +120,7 @@ pub(in crate::schedule) fn decide(job: &Job, call: &CheckIn, holders: &[Holder])
     let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
     let polls = match call.stage {
         Stage::Arriving => may_be_needed && !has_queue_place && !start.trigger.is_manual(),
-        Stage::Polling => may_be_needed && is_key_taken(holders),
+        Stage::Polling => may_be_needed && is_key_taken(&start.without_overlapping_runs(holders)),
         Stage::Refused | Stage::Granted(_) => false,
     };
 

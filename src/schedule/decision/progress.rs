@@ -29,7 +29,9 @@ impl Job {
         let may_be_job = row.grant.owner.predates_journal()
             || last_run.is_some_and(|run| run.token == row.grant.token || has_command_of(&run.job))
             || start.is_some_and(|start| has_command_of(&start.identity.job));
-        row.kind == Kind::Run && !row.is_shared() && may_be_job
+        let is_current =
+            !row.is_shared() || (self.is_overlapping_run(row) && !self.has_moved_on_from(row));
+        row.kind == Kind::Run && is_current && may_be_job
     }
 
     /// Returns whether a lease of the job, in whatever state, was granted for the due time of an
@@ -98,7 +100,9 @@ impl Job {
 
     /// Notes the run that holds the key, which may keep the job from being overdue.
     pub(in crate::schedule) fn note_holders(&mut self, holders: &[Holder]) {
-        let run = renewing_run(holders);
+        let run = holders
+            .iter()
+            .find(|row| row.is_running() && !self.has_moved_on_from(row));
         self.progress.running = run.map(|run| run.held);
         self.progress.has_run_too_long = match run {
             Some(run) if self.is_lease_of_job(run, None) => !self.takes_usual_time(run),

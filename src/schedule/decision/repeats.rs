@@ -10,8 +10,9 @@ const UNKNOWN_HOST: &str = "another host";
 
 impl ScheduledStart {
     /// Returns whether `--at-most-once` applies, from the invocation's own options or from its job.
+    /// `--shared` implies it, but does not store it with the job.
     pub(crate) fn obeys_at_most_once(&self) -> bool {
-        self.policy.at_most_once || self.inherits_at_most_once()
+        self.policy.at_most_once || self.may_overlap() || self.inherits_at_most_once()
     }
 
     /// An interval inherits nothing, because its due times differ from host to host.
@@ -144,7 +145,7 @@ impl Job {
     /// forbids another start and the job has not succeeded.
     pub(crate) fn host_of_at_most_once_run(&self) -> Option<String> {
         let last_run = self.runs.at_most_once.last();
-        if last_run.is_none() && !self.is_at_most_once() {
+        if (last_run.is_none() && !self.is_at_most_once()) || self.has_overlapping_runs() {
             return None;
         }
 

@@ -27,6 +27,11 @@ pub(crate) enum SkipReason {
     },
     /// Another host is running it for this due time.
     Running,
+    /// With `--shared`: a run for this due time has begun, whatever has become of it.
+    Started {
+        /// The host that started it.
+        host: String,
+    },
     /// The run for an earlier due time is still going, and has not taken unusually long.
     Overrun,
     /// This many runs have failed, and no more are allowed.
@@ -64,7 +69,10 @@ impl SkipReason {
 
     /// Returns whether another invocation, on any host, has run this due time or is running it.
     pub(crate) fn is_served(&self) -> bool {
-        matches!(self, Self::Done { .. } | Self::Running)
+        matches!(
+            self,
+            Self::Done { .. } | Self::Running | Self::Started { .. }
+        )
     }
 }
 
@@ -81,8 +89,10 @@ impl Job {
             return Some(SkipReason::Retired);
         }
 
+        let rows = &start.without_overlapping_runs(rows);
         self.skip_for_resolution(start, waited)
             .or_else(|| self.skip_for_success(start, rows, waited))
+            .or_else(|| self.skip_for_overlapping_run(start))
             .or_else(|| self.skip_for_later_declaration(start))
             .or_else(|| self.skip_for_exhausted_tries(start, rows))
             .or_else(|| self.skip_for_renewing_run(start, rows, waited))
@@ -108,7 +118,7 @@ impl Job {
         self.times.declaring_crontab()?;
         let declared_at = self.times.declared_since()?;
         let has_never_run = self.is_new() && self.last_run().is_none();
-        let is_protected = start.obeys_at_most_once() && !start.is_interval();
+        let is_protected = start.is_for_at_most_once_job() && !start.is_interval();
         // A punctual start, or one that has been waiting for the store, may be overtaken by a deployment.
         let is_catching_up = !start.trigger.is_manual()
             && !start.is_near_due_time()

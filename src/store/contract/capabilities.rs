@@ -20,6 +20,8 @@ pub enum Feature {
     History,
     /// Tables that a job's own transaction can read: `--print-sql`.
     Sql,
+    /// One record that decides among hosts which all have a lease: `--every` with `--shared`.
+    OverlappingRuns,
 }
 
 /// A requirement that an option or a command places on the store.
@@ -69,6 +71,15 @@ impl Capabilities {
         let own = join_with_or(self.names.iter().copied());
         let [shortest, longest] = self.ttl;
         match need {
+            Requirement::Feature(feature @ Feature::OverlappingRuns)
+                if self.lacks.contains(&feature) =>
+            {
+                Some(problem!(
+                    "a quorum does not support {option}, because its servers may each choose a \
+                     different host, and then none would run the job",
+                    "use a single server or a primary with replicas for this job"
+                ))
+            }
             Requirement::Feature(feature) if self.lacks.contains(&feature) => Some(problem!(
                 "{own} does not support {option}, which {}",
                 feature.needs_one_of(others)

@@ -46,6 +46,9 @@ fn build_endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     }
 
     let mut capabilities = DRIVER.capabilities;
+    if options.is_quorum {
+        capabilities.lacks = &[Feature::History, Feature::Sql, Feature::OverlappingRuns];
+    }
     // Limit the TTL to `settle`, so that a lost lease has expired when the server grants again.
     capabilities.ttl[1] = match options.settle {
         Duration::ZERO => Ttl::MAX,

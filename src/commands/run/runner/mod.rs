@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::delivery::Delivery;
 use super::observer::{Observer, describe_blind_spots};
+use super::overlap::OverlapTimer;
 use super::result::RunResult;
 use super::service::ServiceReporter;
 use super::setup::Setup;
@@ -68,6 +69,7 @@ pub(super) struct Runner<'a> {
     context: RunContext,
     is_history_full: bool,
     service: Option<ServiceReporter>,
+    overlap: OverlapTimer,
 }
 
 impl<'a> Runner<'a> {
@@ -98,8 +100,10 @@ impl<'a> Runner<'a> {
             None
         };
 
+        let granted_at = clock::now();
         Self {
             service,
+            overlap: OverlapTimer::new(setup.scheduled_start.as_ref(), waited, granted_at),
             observer: None,
             deferred: Vec::new(),
             context: spec.context(setup.scheduled_start.as_ref()),
@@ -119,7 +123,7 @@ impl<'a> Runner<'a> {
             former: granted.former,
             standbys_wait_until: granted.standbys_wait_until,
             waited,
-            granted_at: clock::now(),
+            granted_at,
             gone_at: None,
             renewals: 0,
             survivors_to_report: None,
@@ -242,9 +246,24 @@ impl<'a> Runner<'a> {
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
 
             actions.extend(machine.handle_all(events, now));
+            self.count_as_success_if_due(&machine, now);
             if let Some(service) = &mut self.service {
                 service.observe(ended, &machine);
             }
+        }
+    }
+
+    /// Keeps a long run that may overlap with the next one from holding up its schedule.
+    fn count_as_success_if_due(&mut self, machine: &Supervisor, now: Tick) {
+        if machine.outcome().is_some() {
+            self.overlap.cancel();
+        }
+
+        let (grant, claimant) = (&self.record.grant, &self.setup.claimant);
+        if let Some(start) = &self.setup.scheduled_start
+            && let Some(call) = self.overlap.take_call_if_due(start, grant, claimant, now)
+        {
+            self.setup.events.send_call(call);
         }
     }
 
@@ -255,7 +274,8 @@ impl<'a> Runner<'a> {
         }
 
         let poll_at = self.setup.guard.must_look().then(|| clock::now() + POLL);
-        let until = [machine.wake_at(), poll_at].into_iter().flatten().min();
+        let deadlines = [machine.wake_at(), poll_at, self.overlap.wake_at()];
+        let until = deadlines.into_iter().flatten().min();
         self.setup.events.wait(until, self.setup.guard.socket())
     }
 
@@ -281,6 +301,12 @@ impl<'a> Runner<'a> {
                     .console
                     .report_connection(answer.connected.as_ref());
                 self.is_history_full |= answer.is_history_full;
+                if let Reply::CountedAsSuccess(result) = &answer.reply {
+                    if result.is_err() {
+                        self.overlap.retry_later(clock::now());
+                    }
+                    return None;
+                }
                 Some(Event::Answer(answer.sent, answer.reply))
             }
             Incoming::Timer => Some(Event::Timer),

@@ -13,6 +13,7 @@ mod leases;
 mod lock_file;
 mod mysql;
 mod outdated;
+mod overlap;
 mod postgres;
 mod records;
 mod redis;
@@ -32,6 +33,7 @@ use histories::sampled_random_call_sequences_follow_the_rules;
 use history::*;
 use leases::*;
 use outdated::*;
+use overlap::*;
 use rules::*;
 
 macro_rules! tests {
@@ -61,13 +63,20 @@ macro_rules! history {
     };
 }
 
-macro_rules! contract {
-    ($store:ident, $setup:ident $(, $more:ident)?) => {
-        contract!(#[cfg(test)] $store, $setup $(, $more)?);
+/// The tests for stores that allow `--every` with `--shared`.
+macro_rules! overlap {
+    ($when:meta, $setup:ident) => {
+        tests! { $when, $setup::ready: one_of_many_simultaneous_starts_begins_an_overlapping_run }
     };
-    (#[$when:meta] $store:ident, $setup:ident $(, $more:ident)?) => {
+}
+
+macro_rules! contract {
+    ($store:ident, $setup:ident $(, $more:ident)*) => {
+        contract!(#[cfg(test)] $store, $setup $(, $more)*);
+    };
+    (#[$when:meta] $store:ident, $setup:ident $(, $more:ident)*) => {
         mod $store {
-            $($more! { $when, $setup })?
+            $($more! { $when, $setup })*
             tests! { $when, $setup::ready:
                 timing_one_of_many_threads_holds_at_a_time,
                 one_of_many_threads_takes_over,
@@ -139,26 +148,33 @@ macro_rules! contract {
     };
 }
 
-contract!(in_memory, InMemory);
-contract!(sqlite, InFile, history);
-contract!(on_server, OnShared, history);
-contract!(on_odd_server, OnOdd, history);
-contract!(on_postgres, Direct, history);
-contract!(on_odd_postgres, OddDefaults, history);
+contract!(in_memory, InMemory, overlap);
+contract!(sqlite, InFile, history, overlap);
+contract!(on_server, OnShared, history, overlap);
+contract!(on_odd_server, OnOdd, history, overlap);
+contract!(on_postgres, Direct, history, overlap);
+contract!(on_odd_postgres, OddDefaults, history, overlap);
 contract!(
     #[ignore = "tests/matrix postgres"]
     on_postgres_pooled_by_session,
     SessionPool,
-    history
+    history,
+    overlap
 );
-contract!(on_postgres_pooled_by_transaction, TransactionPool, history);
+contract!(
+    on_postgres_pooled_by_transaction,
+    TransactionPool,
+    history,
+    overlap
+);
 contract!(
     #[ignore = "tests/matrix postgres"]
     on_postgres_pooled_by_statement,
     StatementPool,
-    history
+    history,
+    overlap
 );
-contract!(on_redis, OnRedis);
+contract!(on_redis, OnRedis, overlap);
 contract!(on_a_quorum_of_redis, OnQuorum);
-contract!(on_etcd, OnEtcd);
-contract!(on_zookeeper, OnZooKeeper);
+contract!(on_etcd, OnEtcd, overlap);
+contract!(on_zookeeper, OnZooKeeper, overlap);

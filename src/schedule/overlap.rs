@@ -1,0 +1,128 @@
+//! Jobs with `--shared`, whose runs may overlap.
+//!
+//! Every start can get a lease, so the record of `--at-most-once` picks the one that runs. The schedule
+//! still sees one run after another, because a run that is still going counts as a success shortly
+//! before the next due time. If it then fails or dies, its due time becomes a gap.
+
+use std::time::Duration;
+
+use super::decision::due::ScheduledStart;
+use super::decision::skip_reason::SkipReason;
+use super::decision::start::Trigger;
+use crate::lock::{Entry, Holder, Kind, State};
+use crate::records::{Job, Missed};
+use crate::system::moment::StoreTime;
+
+/// A lease that is this close to its end counts as expired. Its job has been stopped by then, and the
+/// grant that follows a check-in may replace it.
+const LAST_MOMENT: Duration = Duration::from_secs(1);
+
+impl ScheduledStart {
+    /// Makes this an invocation with `--shared`. The sign of its id shows that in the record of its run.
+    pub(crate) fn allow_overlap(&mut self) {
+        self.identity.id = -1 - self.identity.id.abs();
+    }
+
+    pub(crate) fn may_overlap(&self) -> bool {
+        is_id_of_overlapping_run(self.identity.id)
+    }
+
+    /// Returns how long after dblock's start a run that is still going counts as a success.
+    pub(crate) fn time_until_counted_as_success(&self) -> Option<Duration> {
+        self.may_overlap().then(|| self.time_to_next_due() * 3 / 4)
+    }
+
+    /// Returns the rows that bear on this invocation. The job's earlier runs are not in its way.
+    pub(in crate::schedule) fn without_overlapping_runs(&self, rows: &[Holder]) -> Vec<Holder> {
+        let may_be_in_the_way = |row: &&Holder| !(self.may_overlap() && row.is_shared());
+        rows.iter().filter(may_be_in_the_way).cloned().collect()
+    }
+}
+
+fn is_id_of_overlapping_run(id: i64) -> bool {
+    id < 0
+}
+
+impl Job {
+    /// Returns whether the job's last run had `--shared`.
+    pub(crate) fn has_overlapping_runs(&self) -> bool {
+        let Some(begun) = self.runs.at_most_once.last() else {
+            return false;
+        };
+        let last_run = self.last_run();
+        let is_outdated = last_run.is_some_and(|run| run.had_job && run.due > begun.stamp.at);
+        is_id_of_overlapping_run(begun.start) && !is_outdated
+    }
+
+    /// Returns whether a lease belongs to a run of this job, and not to another reader of its key. A long
+    /// run may still have an earlier command, but every run has its own `--timeout`.
+    pub(crate) fn is_overlapping_run(&self, row: &Holder) -> bool {
+        let has_own_timeout = row.grant.owner.time_limit().is_some_and(|it| it.is_own);
+        row.is_shared() && row.kind == Kind::Run && has_own_timeout && self.has_overlapping_runs()
+    }
+
+    /// Returns whether a lease belongs to an overlapping run whose due time is no longer open.
+    pub(crate) fn has_moved_on_from(&self, row: &Holder) -> bool {
+        self.due_time_of_overlapping_run(row)
+            .is_some_and(|due| due < self.first_open_due_time())
+    }
+
+    fn due_time_of_overlapping_run(&self, row: &Holder) -> Option<StoreTime> {
+        if !self.is_overlapping_run(row) {
+            return None;
+        }
+        Some(self.every().due_time_of(row.grant_time()?))
+    }
+
+    /// Nobody stands by for an overlapping run, so the beginning of one settles its due time.
+    pub(in crate::schedule) fn skip_for_overlapping_run(
+        &self,
+        start: &ScheduledStart,
+    ) -> Option<SkipReason> {
+        if !start.may_overlap() || start.trigger == Trigger::Forced {
+            return None;
+        }
+        let host = self.host_of_run_not_to_repeat(start)?;
+        Some(SkipReason::Started { host })
+    }
+
+    /// Returns whether the result of an overlapping run would reach the schedule out of order: this run
+    /// or a later one has a result there. Or an outage has held up a success until the next due time, and
+    /// it would cover that one too.
+    pub(super) fn is_too_late_for_result(&self, entry: &Entry, start: &ScheduledStart) -> bool {
+        let invoked_at = start.admission.invoked_at.unwrap_or(self.now);
+        let has_next_come = self.now.since(invoked_at) >= start.time_to_next_due();
+        let has_result = entry.grant.token <= self.last_ended_token();
+        start.may_overlap() && (has_result || (entry.succeeded() && has_next_come))
+    }
+
+    /// Notes a result that is [too late](Self::is_too_late_for_result). Only a failure is news.
+    pub(super) fn note_late_result(&mut self, entry: &Entry, start: &ScheduledStart) {
+        if !entry.succeeded() {
+            self.note_lost_run(start.due_at.taken_as_store_time());
+        }
+    }
+
+    /// Notes the runs whose leases have expired. The next grant removes those leases.
+    pub(crate) fn note_dead_overlapping_runs(&mut self, holders: &[Holder]) {
+        for row in holders {
+            let is_dead =
+                row.state == State::Expired || (row.is_silent() && row.remaining < LAST_MOMENT);
+            if is_dead && let Some(due) = self.due_time_of_overlapping_run(row) {
+                self.note_lost_run(due);
+            }
+        }
+    }
+
+    /// Makes a gap of a due time whose run has had no success. For one that is still open, the next
+    /// success does that.
+    fn note_lost_run(&mut self, due: StoreTime) {
+        let is_known = self
+            .gaps
+            .spans()
+            .any(|(first, last)| (first..=last).contains(&due));
+        if due < self.first_open_due_time() && !is_known {
+            self.gaps.add(Missed::single(due));
+        }
+    }
+}
