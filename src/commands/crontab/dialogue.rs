@@ -132,7 +132,7 @@ impl Dialogue {
     /// Shows the suggested replacement for a job's line, unwrapped so that it can be copied.
     fn show_suggested_line(self, proposal: &Proposal, line: &str) {
         let mut reminders = Vec::new();
-        if proposal.can_be_marked {
+        if proposal.can_be_marked && proposal.placement == Placement::Unchanged {
             reminders.push(
                 "if you leave the job unchanged, dblock marks it with the comment '# dblock: \
                  skip'; remove that comment if you later switch to the suggested line",

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, HashSet};
 use super::proposals::{OneHostSetup, Proposal};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
-use crate::crontab::read::command::command_in_background;
 use crate::crontab::read::comments::{SKIP, SkipOwner};
 use crate::crontab::read::table::Table;
 use crate::crontab::write::comments::{add_to_comment, name_owner_of_skip};
@@ -130,9 +129,6 @@ impl Answers {
             let Some(answer) = answer else {
                 continue;
             };
-            if answer.needs_background() {
-                lines[job.line - 1] = [job.head, &command_in_background(job), job.tail].concat();
-            }
             if let Some(line) = add_to_comment(&mut lines, job, &answer.text()) {
                 new_lines.push(line + new_lines.len());
             }
@@ -173,9 +169,5 @@ impl JobAnswer {
             Self::Skip => SKIP.to_owned(),
             Self::Lock(lock) => format!("--key {}{}", quote(&lock.key), lock.options),
         }
-    }
-
-    fn needs_background(&self) -> bool {
-        matches!(self, Self::Lock(lock) if lock.in_background)
     }
 }

@@ -18,12 +18,14 @@ use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::{Table, written_variables};
-use crate::crontab::write::keys::Keys;
+use crate::crontab::write::keys::{JobKey, Keys};
 use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
 use crate::masking::without_passwords;
 
 const NO_DOUBT: &str = "nothing in the line seems specific to this host";
+
+const CHECKSUM_LIMIT: u32 = 10_000_000;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Proposal {
@@ -44,6 +46,10 @@ pub(crate) struct Proposal {
     pub is_routine: bool,
     /// Identifies the job in the stored answers. Short enough that a hundred fit in one row.
     pub checksum: u32,
+    /// The same, except for a dispatcher. Versions up to 0.5.0 store every answer under this one.
+    line_checksum: u32,
+    /// Whether the job is a dispatcher, whose runs on one host may overlap and are never restarted.
+    pub is_dispatcher: bool,
     /// Whether a person has been asked.
     pub is_answered: bool,
     /// What the answer "one host" has to record, if anything.
@@ -62,7 +68,6 @@ pub(super) struct OneHostSetup {
     pub key: String,
     /// Further options of `dblock run`, each preceded by a space.
     pub options: String,
-    pub in_background: bool,
 }
 
 impl OneHostSetup {
@@ -70,7 +75,6 @@ impl OneHostSetup {
         Self {
             key: key.to_owned(),
             options: String::new(),
-            in_background: false,
         }
     }
 }
@@ -153,6 +157,7 @@ pub(crate) fn remarks_on_proposed_lines(
 
 /// Returns a proposal that leaves nothing to ask.
 fn proposal_without_question(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
+    let line_checksum = checksum(job);
     Proposal {
         line: job.line,
         text: shown_line(job),
@@ -162,7 +167,9 @@ fn proposal_without_question(job: &JobLine<'_>, placement: Placement, reason: &s
         is_open: false,
         is_new: false,
         is_routine: false,
-        checksum: checksum(job),
+        checksum: line_checksum,
+        line_checksum,
+        is_dispatcher: false,
         is_answered: false,
         has_named_key: named_key(job).is_some(),
         for_one_host: None,
@@ -209,7 +216,7 @@ fn checksum(job: &JobLine<'_>) -> u32 {
         &without_passwords(&command),
     ]
     .join("\n");
-    crc32fast::hash(identity.as_bytes()) % 10_000_000
+    crc32fast::hash(identity.as_bytes()) % CHECKSUM_LIMIT
 }
 
 /// A job that is under the lock stays there unless the user says otherwise, because without the
@@ -292,7 +299,6 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
                     job_key.key.clone()
                 },
                 options: remedies::required_options(&doubts),
-                in_background: doubts.contains(&Doubt::Dispatcher),
             });
         }
     }
@@ -306,6 +312,10 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
             proposal.request_for_decision =
                 remedies::request_for_decision(&doubts, job, job_key.shown());
         }
+    }
+
+    if proposal.is_open && doubts.iter().any(|doubt| doubt.is_dispatcher()) {
+        leave_dispatcher_undecided(&mut proposal, &doubts, &job_key);
     }
 
     let leads_to_lock = proposal.placement == Placement::OneHost || proposal.line_instead.is_some();
@@ -343,6 +353,29 @@ fn proposal_for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Propos
     Ok(proposal)
 }
 
+/// Neither answer suits every dispatcher: one repeats its tasks, and the other limits their time.
+fn leave_dispatcher_undecided(proposal: &mut Proposal, doubts: &[Doubt], job_key: &JobKey) {
+    let key = match &proposal.for_one_host {
+        Some(setup) if !job_key.has_secret => &setup.key,
+        _ => job_key.shown(),
+    };
+    let request = remedies::request_about_dispatcher(doubts, key);
+    if job_key.has_secret {
+        proposal.request_for_key = Some(format!("{}; {request}", remedies::SECRET_IN_KEY));
+    }
+    proposal.request_for_decision = Some(request);
+
+    proposal.placement = Placement::Undecided;
+    proposal.reasons = doubts.iter().map(Doubt::to_string).collect();
+    proposal
+        .reasons
+        .extend(remedies::choices_for_dispatcher(doubts));
+
+    // Whoever answered "one host" in 0.5.0 has not agreed to a timeout, so that answer must not match.
+    proposal.checksum = (proposal.line_checksum + 1) % CHECKSUM_LIMIT;
+    proposal.is_dispatcher = true;
+}
+
 /// Returns the doubts as clauses, with the remedies that suit the proposal.
 fn describe_doubts(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
     let descriptions = doubts.iter().map(Doubt::to_string);
@@ -370,6 +403,17 @@ impl Proposal {
             Placement::OneHost => self.request_for_key.as_deref(),
             Placement::EveryHost | Placement::Unchanged => None,
         }
+    }
+
+    /// Returns whether the job runs on one host, if these checksums of stored answers include its own.
+    pub(crate) fn stored_answer(&self, one_host: &[u32], every_host: &[u32]) -> Option<bool> {
+        if one_host.contains(&self.checksum) {
+            return Some(true);
+        }
+        if every_host.contains(&self.checksum) || every_host.contains(&self.line_checksum) {
+            return Some(false);
+        }
+        None
     }
 
     /// Takes an answer that a person has given on this host or on another.

@@ -211,7 +211,8 @@ fn check_ttls_beyond_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = 
         let written = locked.value("ttl")?;
         let ttl = durations::duration(written).ok()?;
         let period = locked.period()?;
-        if ttl < period {
+        // A shared lease holds up no other run.
+        if ttl < period || locked.option("shared").is_some() {
             return None;
         }
 

@@ -281,7 +281,10 @@ fn differences_from_cron(
 fn is_remedied(doubt: Doubt, locked: &LockedCommand<'_>) -> bool {
     match doubt {
         Doubt::EndsIn(_) => locked.option("success-exit").is_some(),
-        Doubt::Dispatcher => locked.value("leftovers") == Some("leave"),
+        // Up to 0.5.0, the conversion put a dispatcher into the background, with `--leftovers leave`.
+        Doubt::Dispatcher { .. } => {
+            locked.option("shared").is_some() || locked.value("leftovers") == Some("leave")
+        }
         _ => false,
     }
 }

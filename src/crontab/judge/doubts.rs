@@ -30,7 +30,7 @@ pub(in crate::crontab) enum Doubt {
     /// It only tests the result of a program, which is most likely the job.
     TestOfResult,
     /// It starts the tasks that are due in this very minute, and never catches up.
-    Dispatcher,
+    Dispatcher { is_magento: bool },
     /// Another program manages the job's crontab line, and would undo a conversion.
     WrittenBy(Marker),
     /// Its path changes with each deployment.
@@ -39,6 +39,12 @@ pub(in crate::crontab) enum Doubt {
     EndsIn(&'static str),
     /// Its script looks for a copy of itself with this program.
     LooksForItself(&'static str),
+}
+
+impl Doubt {
+    pub(in crate::crontab) fn is_dispatcher(self) -> bool {
+        matches!(self, Self::Dispatcher { .. })
+    }
 }
 
 impl fmt::Display for Doubt {
@@ -69,9 +75,9 @@ impl fmt::Display for Doubt {
                  program is the job itself or a host check (a test that decides whether this host \
                  should run the job)",
             ),
-            Self::Dispatcher => f.write_str(
-                "this job is a task dispatcher, so the lock would make it skip any tasks that \
-                 become due while a long task is running",
+            Self::Dispatcher { .. } => f.write_str(
+                "this job is a task dispatcher, so an ordinary lock would make it skip any tasks \
+                 that become due while a long task is running",
             ),
             Self::WrittenBy(Marker { program, .. }) => {
                 write!(
@@ -121,7 +127,9 @@ pub(in crate::crontab) fn find_doubts(job: &JobLine<'_>, host: &dyn CronHost) ->
     }
     doubts.extend(doubt_about_own_test(job));
     if has_dispatcher(&steps, is_minutely(job)) {
-        doubts.push(Doubt::Dispatcher);
+        let mut words = steps.iter().flat_map(|step| &step.words);
+        let is_magento = words.any(|word| word.file_name() == "magento");
+        doubts.push(Doubt::Dispatcher { is_magento });
     }
     if let Some(marker) = job.marker {
         doubts.push(Doubt::WrittenBy(marker));

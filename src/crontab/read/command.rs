@@ -97,19 +97,6 @@ pub(in crate::crontab) fn wrap_in_shell(job: &JobLine<'_>, tokens: &[ShellToken]
     format!("{} -c {}", quoted_shell(job), quoted(&script))
 }
 
-/// Returns a job's command in the form that starts it in the background.
-pub(in crate::crontab) fn command_in_background(job: &JobLine<'_>) -> String {
-    let is_list = job
-        .tokens
-        .iter()
-        .any(|token| token.is_operator_in(&[";", "&"]));
-    match job.tokens.last() {
-        Some(last) if last.is_operator_in(&["&"]) => job.command.to_owned(),
-        _ if is_list => format!("( {} ) &", job.command),
-        _ => format!("{} &", job.command),
-    }
-}
-
 /// Returns `FIRST && SECOND`, with brackets where they are needed.
 pub(in crate::crontab) fn join_with_and(first: &str, second: &str) -> String {
     if second.trim().is_empty() {

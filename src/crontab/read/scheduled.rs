@@ -149,8 +149,9 @@ pub(crate) struct ExpectedJob<'a> {
     pub keeps_output: bool,
     /// Whether its command sends both streams elsewhere, so that dblock sees no output.
     pub redirects_output: bool,
-    /// Whether it leaves the processes that it starts running.
-    pub is_dispatcher: bool,
+    /// Whether it seems to leave its work to processes that outlast it. Magento's entry has `--shared`,
+    /// and leaves only its queue consumers.
+    pub only_starts_others: bool,
     /// Its lines. There is at least one.
     pub lines: Vec<usize>,
     /// Whether a conversion has written it, so that a comment can give it another key.
@@ -257,7 +258,8 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
             .any(|line| line.locked.option("at-most-once").is_some()),
         keeps_output: locked.option("keep-output").is_some(),
         redirects_output: file_for_errors(&job.command[span_of(locked.command)]).is_some(),
-        is_dispatcher: locked.value("leftovers") == Some("leave"),
+        only_starts_others: locked.value("leftovers") == Some("leave")
+            && locked.option("shared").is_none(),
         lines: lines.iter().map(|line| line.job.line).collect(),
         is_converted: locked.is_converted(job, named),
         is_named: lines.iter().any(|line| named_key(line.job).is_some()),

@@ -156,7 +156,7 @@ fn doubtful_line_is_converted_with_a_warning() {
     let table = r#"
         @daily systemctl start invoices                  => this host's services
         @daily job | grep -v fine                        => '# dblock: --success-exit 1'
-        * * * * * php artisan schedule:run               => --leftovers leave -- /bin/sh -c 'php artisan schedule:run &'
+        * * * * * php artisan schedule:run               => --shared --timeout 1h -- php artisan schedule:run
         # dblock: --key a\n@daily systemctl start invoices =>
         @daily /opt/report.sh                            =>"#;
     for (text, words) in cases(table) {

@@ -7,7 +7,7 @@ const INSTALL: ConvertOptions<'_> = ConvertOptions {
     ..OPTIONS
 };
 
-fn proposals(text: &str) -> Vec<Proposal> {
+pub(super) fn proposals(text: &str) -> Vec<Proposal> {
     let table = Table::read(text, None, &FakeHost).expect(text);
     propose(&table, &INSTALL, &FakeHost).expect(text)
 }
@@ -86,8 +86,10 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily /opt/report; [ $? = 0 ] || mail ops             => Unchanged is the job itself or a host check
         @daily pgrep worker || worker                          => Unchanged checks a condition
         @daily cd /srv && [ $(date +\%u) = 7 ] && report       => Unchanged checks a condition
-        * * * * * cd /srv && php artisan schedule:run          => Unchanged dispatcher
-        * * * * * php bin/magento cron:run | grep -v Ran       => Unchanged dispatcher
+        * * * * * cd /srv && php artisan schedule:run          => Undecided dispatcher
+        * * * * * php bin/magento cron:run | grep -v Ran       => Undecided dispatcher
+        * * * * * test -f a && php artisan schedule:run        => Undecided checks a condition
+        #Ansible: app\n* * * * * php artisan schedule:run      => Unchanged dispatcher
         #Ansible: report\n@daily report                        => Unchanged managed by Ansible
         #Ansible: r\n@daily ./check || exit 0; report          => Unchanged may skip the job too
         # Puppet Name: r\nA=1\n@daily report                   => Unchanged managed by Puppet
@@ -168,7 +170,6 @@ fn answers_become_comments_and_are_not_asked_again() {
                 start(4, import)
             ),
         )
-        .replace("* * * * * cd", "# dblock: skip\n* * * * * cd")
         .replace(
             "#Ansible",
             "# dblock: skip\n# The skip above belongs to this entry: Ansible: mail\n#Ansible",
@@ -177,22 +178,12 @@ fn answers_become_comments_and_are_not_asked_again() {
 
     for answer in [None, Some(Placement::OneHost), Some(Placement::EveryHost)] {
         let once = installed(MIXED, answer);
-        assert!(
-            proposals(&once).iter().all(|proposal| !proposal.is_open),
-            "{once}"
-        );
+        // Without an answer, the dispatcher on line 7 stays undecided.
+        let open = proposals(&once).into_iter().filter(|it| it.is_open);
+        let expected: &[usize] = if answer.is_none() { &[7] } else { &[] };
+        assert_eq!(Vec::from_iter(open.map(|it| it.line)), expected, "{once}");
         assert_eq!(installed(&once, None), once);
     }
-}
-
-#[test]
-fn dispatcher_on_one_host_may_overlap() {
-    let text = installed(MIXED, Some(Placement::OneHost));
-    let job = "--leftovers leave -- /bin/sh -c '( cd /srv; php artisan schedule:run ) &'\n";
-    assert!(text.contains(job), "{text}");
-    // Other hosts may have taken the line that was shown.
-    let shown = proposals(MIXED).remove(3).line_instead.expect("a line");
-    assert!(text.contains(&shown), "{shown}");
 }
 
 #[test]

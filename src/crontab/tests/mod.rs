@@ -1,6 +1,7 @@
 mod advice;
 mod corrections;
 mod date_tests;
+mod dispatchers;
 mod install;
 mod proportion;
 mod review;

@@ -30,7 +30,7 @@ fn review_mentions_each_kind_of_doubt() {
         0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u; else exit 0; fi' => checks a condition
         0 2 * * * OLD /bin/sh -c '[ -f master ] && sendmail -q' => checks a condition
         0 2 * * * OLD /bin/sh -c 'if /opt/is-primary; then sendmail -q; fi' => checks a condition
-        0 2 * * * OLD php artisan schedule:run            => --leftovers leave
+        0 2 * * * OLD php artisan schedule:run            => add --shared --timeout 1h
         0 2 * * * OLD /opt/careful.sh                     => uses pgrep
         PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials
         SHELL=/bin/dash\n0 2 * * * OLD /opt/bare          => unless a shell starts it

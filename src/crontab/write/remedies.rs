@@ -6,8 +6,11 @@ use crate::crontab::judge::doubts::Doubt;
 use crate::crontab::read::job_line::JobLine;
 
 const ACCEPT_FILTER: &str = "--success-exit 1";
-const ALLOW_OVERLAP: &str = "--leftovers leave";
-const UNSEEN_FAILURES: &str = "dblock will then no longer see the job's failures";
+const ALLOW_OVERLAP: &str = "--shared --timeout 1h";
+/// Magento's queue consumers outlast the run that has started them.
+const ALLOW_OVERLAP_AND_CONSUMERS: &str = "--leftovers leave --shared --timeout 1h";
+const PRICE_OF_OVERLAP: &str =
+    "a task is stopped after that timeout, so raise it if one takes longer";
 /// `--install` puts `# dblock: skip` above an entry that it leaves unchanged. If the user edited
 /// the entry but kept the comment, the job would run on every host.
 const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' comment above the line, and convert \
@@ -34,7 +37,7 @@ pub(in crate::crontab) fn placement_for_doubt(doubt: Doubt) -> Placement {
         Doubt::NamesHost
         | Doubt::OwnTest
         | Doubt::TestOfResult
-        | Doubt::Dispatcher
+        | Doubt::Dispatcher { .. }
         | Doubt::WrittenBy(_)
         | Doubt::DatedRelease => Placement::Unchanged,
         Doubt::EndsIn(_) | Doubt::LooksForItself(_) => Placement::OneHost,
@@ -57,7 +60,8 @@ pub(in crate::crontab) fn required_options(doubts: &[Doubt]) -> String {
     doubts
         .iter()
         .filter_map(|doubt| match doubt {
-            Doubt::Dispatcher => Some(ALLOW_OVERLAP),
+            Doubt::Dispatcher { is_magento: false } => Some(ALLOW_OVERLAP),
+            Doubt::Dispatcher { is_magento: true } => Some(ALLOW_OVERLAP_AND_CONSUMERS),
             Doubt::EndsIn(_) => Some(ACCEPT_FILTER),
             _ => None,
         })
@@ -83,9 +87,9 @@ pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
         Doubt::TestOfResult => "if that program is the job itself, lock it by putting '# dblock: \
             --key NAME' above the line, replacing any '# dblock: skip' comment"
             .to_owned(),
-        Doubt::Dispatcher => format!(
-            "the line below starts the dispatcher once a minute on one \
-            host and allows its runs to overlap, but {UNSEEN_FAILURES}"
+        Doubt::Dispatcher { .. } => format!(
+            "the line below starts the dispatcher on one host and lets its runs overlap, but \
+             has a timeout; {PRICE_OF_OVERLAP}"
         ),
         Doubt::WrittenBy(marker) => format!(
             "configure {} to write the line below instead",
@@ -111,24 +115,23 @@ pub(in crate::crontab) fn replacement_line(
 ) -> Option<String> {
     let needs_line = matches!(
         doubts.first()?,
-        Doubt::Dispatcher | Doubt::WrittenBy(_) | Doubt::DatedRelease
+        Doubt::Dispatcher { .. } | Doubt::WrittenBy(_) | Doubt::DatedRelease
     );
     if !needs_line {
         return None;
     }
 
-    let in_background = doubts.contains(&Doubt::Dispatcher);
-    Some(wrapper.line_with_fixed_key(&required_options(doubts), in_background))
+    Some(wrapper.line_with_fixed_key(&required_options(doubts)))
 }
 
 /// Returns the filter's warning about a job that it has converted in spite of these doubts.
 pub(super) fn conversion_warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
     let gravest = *doubts.first()?;
     Some(match replacement_line(doubts, wrapper) {
-        Some(line) if gravest == Doubt::Dispatcher => {
+        Some(line) if gravest.is_dispatcher() => {
             format!(
-                "{gravest}; if you don't need dblock to see the job's failures, replace the line \
-                 on every host with: {line}"
+                "{gravest}; to let its runs overlap, with a timeout that has to cover your longest \
+                 task, replace the line on every host with: {line}"
             )
         }
         Some(line) => format!("{gravest}; use this line instead: {line}"),
@@ -153,6 +156,28 @@ pub(in crate::crontab) fn request_for_decision(
         "{doubt}; above {place}, put '# dblock: skip' to leave the job unlocked on every host, or \
          '# dblock: --key {key}' to run it on only one"
     ))
+}
+
+/// Returns what each answer means for a dispatcher with these doubts.
+pub(in crate::crontab) fn choices_for_dispatcher(doubts: &[Doubt]) -> [String; 2] {
+    [
+        "on every host, each task runs once per host, unless the application prevents that, as \
+         Laravel's onOneServer does"
+            .to_owned(),
+        format!(
+            "on one host, the entry gets{}, so its runs may overlap; {PRICE_OF_OVERLAP}",
+            required_options(doubts)
+        ),
+    ]
+}
+
+/// Returns the request for a comment above a dispatcher about which nobody has been asked.
+pub(in crate::crontab) fn request_about_dispatcher(doubts: &[Doubt], key: &str) -> String {
+    format!(
+        "this job is a task dispatcher; above the line, put '# dblock: skip' to let every host run \
+         its tasks, or '# dblock: --key {key}{}' to run them on only one; {PRICE_OF_OVERLAP}",
+        required_options(doubts)
+    )
 }
 
 /// Says why a job needs a key of the user's choice.
@@ -196,11 +221,10 @@ pub(in crate::crontab) fn remedy_for_converted_job(doubt: Doubt) -> String {
             )
         }
         Doubt::LooksForItself(_) => remedy(doubt),
-        Doubt::Dispatcher => {
-            format!(
-                "add {ALLOW_OVERLAP}, and start the job in the background: sh -c '… &'; {UNSEEN_FAILURES}"
-            )
-        }
+        Doubt::Dispatcher { .. } => format!(
+            "to let its runs overlap, add{} on every host; {PRICE_OF_OVERLAP}",
+            required_options(&[doubt])
+        ),
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
             "configure the tool that writes this line to run the job through dblock, and choose \
              the key yourself"

@@ -103,32 +103,28 @@ impl<'a> Wrapper<'a> {
         naming::fixed_key(&format!("{}{name}", self.options.prefix), self.job.command)
     }
 
-    /// Returns the line that a person would write for the job: with a fixed key and more options,
-    /// and perhaps with the job in the background.
-    pub(super) fn line_with_fixed_key(&self, more_options: &str, in_background: bool) -> String {
+    /// Returns the line that a person would write for the job: with a fixed key and more options.
+    pub(super) fn line_with_fixed_key(&self, more_options: &str) -> String {
         let job = self.job;
-        let command = self.command_with_key(&self.fixed_key(), more_options, in_background);
+        let command = self.command_with_key(&self.fixed_key(), more_options);
 
         let line = [job.head.trim_start(), &command, job.tail.trim_end()].concat();
         without_piped_password(&line, job.command, &job.tokens)
     }
 
-    fn command_with_key(&self, key: &str, more_options: &str, in_background: bool) -> String {
+    fn command_with_key(&self, key: &str, more_options: &str) -> String {
         let job = self.job;
         if let Some(dated) = DatedJob::parse(job.command)
             && let Some(times) = self.times.on_tested_days(job, dated.days)
             && let Some(rest) = job.with_command(&dated.job)
         {
             let wrapper = Wrapper::new(&rest, &times, self.options, self.host);
-            let command = wrapper.command_with_key(key, more_options, in_background);
+            let command = wrapper.command_with_key(key, more_options);
             return format!("{} && {command}", dated.test);
         }
 
         // A random delay goes under the lock here, so that the line needs no --grace.
-        let command = if in_background {
-            let script = command::command_in_background(job);
-            format!("{} -c {}", quote(job.shell()), quoted(&script))
-        } else if self.tokens.len() < job.tokens.len() {
+        let command = if self.tokens.len() < job.tokens.len() {
             command::wrap_in_shell(job, &job.tokens)
         } else {
             self.locked_part()

@@ -272,20 +272,13 @@ fn slow_whenever() {
 fn slow_laravel_and_magento() {
     let Some(site) = Site::new() else { return };
     site.configure();
-    // Each start leaves a task behind that outlasts the minute, and must not keep the key.
-    // Both frameworks print their errors on standard output. This one fails only at its first
-    // start, and only when cron has seen the entry end.
-    let scheduler = FAILING_JOB.replace(
-        "echo 'no warehouse' >&2\nexit 3",
-        "sleep 100 >/dev/null 2>&1 &
-         [ \"$(grep -c \"${0##*/}\" /run/shared/runs)\" = 1 ] || exec echo 'nothing is due'
-         sleep 3
-         echo \"no warehouse for ${0##*/}\"
-         exit 1",
-    );
+    // Both frameworks print their errors on standard output, so only the alert can mail these.
+    let scheduler = FAILING_JOB.replace("'no warehouse' >&2", "\"no warehouse for ${0##*/}\"");
+    // Magento's queue consumers outlast the minute.
+    let with_consumer = scheduler.replace("exit 3", "sleep 300 >/dev/null 2>&1 &\nexit 3");
     site.write("/usr/bin/php", "#!/bin/sh\nexec \"$@\"\n");
     site.write("/srv/app/artisan", &scheduler);
-    site.write("/srv/shop/bin/magento", &scheduler);
+    site.write("/srv/shop/bin/magento", &with_consumer);
     site.write("/srv/crontab", &site.recipe("Laravel and Magento")[0]);
 
     site.run(
@@ -297,7 +290,9 @@ fn slow_laravel_and_magento() {
     for scheduler in ["artisan", "magento"] {
         site.assert_runs_once_and_reports(scheduler, &format!("no warehouse for {scheduler}"));
     }
-    assert!(!site.read("mail").contains("nothing is due"));
+    // The alert indents the output that it quotes, and cron's own mail would not.
+    let mail = site.read("mail");
+    assert!(!mail.contains("\nno warehouse"), "{mail}");
     site.assert_both_crons_ran();
 }
 

@@ -238,15 +238,15 @@ impl Installer<'_> {
         let (answers, with_final_keys) = self.resolve_key_doubts(&proposals, &options, proposed)?;
         let inspection = &with_final_keys.inspection;
 
-        let new_lines: Vec<usize> = proposals
+        let newly_locked: Vec<_> = proposals
             .iter()
             .filter(|proposal| proposal.request_for_comment().is_none())
             .filter(|proposal| proposal.is_new && proposal.placement == Placement::OneHost)
-            .map(|proposal| proposal.line)
             .collect();
-        if !new_lines.is_empty() {
+        if newly_locked.iter().any(|proposal| !proposal.is_dispatcher) {
             self.dialogue.explain_restarts();
         }
+        let new_lines: Vec<usize> = newly_locked.iter().map(|proposal| proposal.line).collect();
         let keep_output_lines =
             &self.choose_lines_for_keep_output(&with_final_keys, &new_lines, &mut replies)?;
         let options = ConvertOptions {
@@ -352,19 +352,16 @@ impl Installer<'_> {
 
         let mut left_by_adoption = Vec::new();
         for proposal in proposals.iter_mut().filter(|proposal| !proposal.is_routine) {
-            let job = proposal.checksum;
             if proposal.is_open
                 && let Some(adopted) = replies.adopted
+                && let Some(runs_on_one_host) =
+                    proposal.stored_answer(&adopted.one_host, &adopted.every_host)
             {
-                if adopted.one_host.contains(&job) {
-                    proposal.apply_answer(true);
-                    continue;
-                }
-                if adopted.every_host.contains(&job) {
-                    proposal.apply_answer(false);
+                proposal.apply_answer(runs_on_one_host);
+                if !runs_on_one_host {
                     left_by_adoption.push(proposal.line);
-                    continue;
                 }
+                continue;
             }
 
             if !proposal.is_answered {
@@ -372,6 +369,7 @@ impl Installer<'_> {
             }
             if proposal.is_open {
                 let given = &mut replies.given;
+                let job = proposal.checksum;
                 match proposal.placement {
                     Placement::OneHost => given.one_host.push(job),
                     Placement::EveryHost | Placement::Unchanged => given.every_host.push(job),

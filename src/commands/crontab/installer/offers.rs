@@ -19,8 +19,8 @@ impl Installer<'_> {
         replies: &mut Replies<'_>,
     ) -> Result<Vec<usize>, Error> {
         let lines = self.lines_eligible_for_option(draft, new_lines, |index, job| {
-            // A dispatcher only starts other jobs, so its exit status does not show whether they failed.
-            let has_output = !job.is_dispatcher && !job.redirects_output;
+            // If a job only starts others, its exit status does not show whether they failed.
+            let has_output = !job.only_starts_others && !job.redirects_output;
             inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
         })?;
 

@@ -580,24 +580,3 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
     let locks = fs::metadata(public_file("locks/db")).expect("a lock file");
     assert_eq!(locks.uid(), nobody.uid.as_raw());
 }
-
-#[test]
-fn line_for_a_dispatcher_frees_the_key_while_its_task_goes_on() {
-    let host = Host::new("* * * * * ./artisan schedule:run\n");
-    let gate = host.store.gate();
-    host.write(
-        "artisan",
-        &format!("#!/bin/sh\n{}\necho done >task\n", gate.wait()),
-        0o755,
-    );
-    let shown = host.install("--yes").code(0);
-    let mut lines = shown.stderr_text().lines();
-    let line = lines.find_map(|line| Some(line.split_once("instead: * * * * * ")?.1));
-    host.shell(line.expect("a line")).run().code(0).quiet();
-    let key = host.declared_keys().remove(0);
-    host.store.run(&key).job("true").run().code(0);
-    gate.open();
-    wait::until("the task to end", || {
-        wait::check(host.file("task").exists(), "it runs".to_owned())
-    });
-}

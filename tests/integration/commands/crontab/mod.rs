@@ -3,6 +3,7 @@
 mod corrections;
 mod date_tests;
 mod defaults;
+mod dispatchers;
 mod exit_status;
 mod fleet;
 mod input;
