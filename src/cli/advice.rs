@@ -45,15 +45,15 @@ const INTENTS: &[Intent] = &[
         task: Some("Why did it fail?"),
     },
     Intent {
-        words: "retry re-try retrie retries rerun re-run redo repeat replay requeue again \
+        words: "retry re-try retrie retries re-run redo repeat replay requeue again \
                 trigger run-now runnow backfill",
-        answer: "'status KEY' shows how to run a failed job again",
+        answer: "'rerun KEY' runs a job of this host's crontab now",
         task: Some("Run it again"),
     },
     Intent {
         words: "restart",
         answer: "a service ('run --service') is restarted by its service manager; for a job, \
-                 'status KEY' shows how to run it again",
+                 use 'rerun KEY'",
         task: Some("Run it again"),
     },
     Intent {

@@ -5,8 +5,8 @@ use clap::{CommandFactory, Parser, Subcommand};
 use super::{
     AcquireOptions, AlertArgs, BlockOptions, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
     CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, HostsArgs, InitOptions,
-    KeyOnlyArgs, MetricsArgs, PatternArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs,
-    RunOptions, StatusArgs, StoreArgs, WithPattern,
+    KeyOnlyArgs, MetricsArgs, PatternArgs, ReleaseArgs, RenewArgs, RerunArgs, ResolveArgs,
+    RetireArgs, RunOptions, StatusArgs, StoreArgs, WithPattern,
 };
 use crate::lock::Key;
 
@@ -142,6 +142,12 @@ pub(crate) enum Invocation {
     /// time is expected as before.
     #[command(display_order = 10)] // It is listed before `retire`.
     Resolve(WithPattern<ResolveArgs>),
+    /// Run a job of this host's crontab now
+    ///
+    /// Finds the entry that has KEY, and runs it as cron would: as its user, with its variables, and
+    /// under its lock. After a success for the current due time, nothing runs.
+    #[command(display_order = 6)] // It is listed after `hosts`.
+    Rerun(RerunArgs),
 }
 
 impl Invocation {
@@ -171,7 +177,7 @@ impl Invocation {
                 let ConfigCommand::Show(args) = &args.command;
                 Some(&args.store)
             }
-            Self::Completions(_) => None,
+            Self::Completions(_) | Self::Rerun(_) => None,
         }
     }
 
@@ -188,6 +194,7 @@ impl Invocation {
             Self::Unblock(args) => args.rest.key.get(),
             Self::Resolve(args) => args.rest.key.get(),
             Self::Retire(args) => args.key.get(),
+            Self::Rerun(args) => args.key.get(),
             Self::Config(args) => {
                 let ConfigCommand::Show(args) = &args.command;
                 args.key.as_ref()

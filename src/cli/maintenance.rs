@@ -116,6 +116,21 @@ pub(crate) struct ResolveArgs {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct RerunArgs {
+    #[command(flatten)]
+    pub key: KeyArgs,
+    /// Show the crontab entry, but don't run it
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Run the job even if it has already succeeded for its due time, unless it has --at-most-once
+    #[arg(long)]
+    pub force: bool,
+    /// Start a job with --at-most-once again after a run that has failed or was interrupted
+    #[arg(long)]
+    pub despite_at_most_once: bool,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct KeyOnlyArgs {
     #[command(flatten)]
     pub key: KeyArgs,

@@ -47,7 +47,7 @@ pub(crate) use lease::{CheckArgs, LockArgs, ReleaseArgs, RenewArgs, WakeArg};
 pub(crate) use maintenance::{BlockOptions, InitOptions, ResolveArgs, WithPattern};
 pub(crate) use maintenance::{
     CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs, ForceReleaseArgs, GcArgs, KeyArgs,
-    KeyOnlyArgs, RetireArgs,
+    KeyOnlyArgs, RerunArgs, RetireArgs,
 };
 pub(crate) use patterns::PatternArgs;
 pub(crate) use report::{HistoryArgs, HostsArgs, LanesArg, MetricsArgs, StatusArgs};

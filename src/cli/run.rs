@@ -7,12 +7,13 @@ use std::time::Duration;
 use clap::error::ErrorKind;
 use clap::{Args, Command, ValueEnum};
 
+use super::RerunArgs;
 use super::every::parse_every;
 use super::values::{parse_exit_status, parse_slots, parse_up_to_a_year};
 use super::{LockArgs, StoreArgs, StrayWord};
 use crate::durations::{duration, positive_duration};
 use crate::lock::Ttl;
-use crate::schedule::Every;
+use crate::schedule::{Every, RerunOptions};
 
 /// The options that are accepted without `--every`, and then do nothing.
 pub(crate) const OPTIONS_OF_EVERY: [&str; 4] = ["tries", "grace", "prefer", "trigger"];
@@ -195,6 +196,11 @@ impl RunOptions {
         }
     }
 
+    /// Returns whether `dblock rerun` has started this run.
+    pub(crate) fn is_rerun(&self) -> bool {
+        self.trigger.and_then(TriggerArg::rerun).is_some()
+    }
+
     /// Returns whether this is a scheduled job whose runs may overlap.
     pub(crate) fn may_overlap(&self) -> bool {
         self.every.is_some() && self.shared
@@ -272,6 +278,41 @@ pub(crate) enum TriggerArg {
     Manual,
     /// A scheduler, even in a terminal: print only problems, and obey all limits
     Scheduled,
+    // `dblock rerun` gives its options to `run` in these.
+    #[value(hide = true)]
+    Rerun,
+    #[value(hide = true)]
+    RerunForce,
+    #[value(hide = true)]
+    RerunDespite,
+    #[value(hide = true)]
+    RerunForceDespite,
+}
+
+impl TriggerArg {
+    pub(crate) fn from_rerun(args: &RerunArgs) -> Self {
+        match (args.force, args.despite_at_most_once) {
+            (false, false) => Self::Rerun,
+            (true, false) => Self::RerunForce,
+            (false, true) => Self::RerunDespite,
+            (true, true) => Self::RerunForceDespite,
+        }
+    }
+
+    /// Returns the options of the `dblock rerun` that has started this run, if one has.
+    pub(crate) fn rerun(self) -> Option<RerunOptions> {
+        let (force, despite_at_most_once) = match self {
+            Self::Manual | Self::Scheduled => return None,
+            Self::Rerun => (false, false),
+            Self::RerunForce => (true, false),
+            Self::RerunDespite => (false, true),
+            Self::RerunForceDespite => (true, true),
+        };
+        Some(RerunOptions {
+            force,
+            despite_at_most_once,
+        })
+    }
 }
 
 fn parse_order(text: &str) -> Result<u64, &'static str> {

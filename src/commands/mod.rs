@@ -25,6 +25,7 @@ mod init;
 mod listing;
 mod local;
 mod metrics;
+mod rerun;
 mod resolve;
 mod retire;
 mod run;

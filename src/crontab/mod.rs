@@ -10,6 +10,7 @@
 //! | `write/` | converting lines, and undoing that |
 //! | `check/` | what is wrong with a crontab |
 //! | `ask/` | letting the user decide, in `--install` |
+//! | `rerun.rs` | the entry that `dblock rerun` runs |
 //!
 //! The steps say something about a line with `note.rs`, and ask about the machine through `host.rs`.
 
@@ -21,6 +22,7 @@ mod host;
 mod judge;
 mod note;
 mod read;
+mod rerun;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -33,7 +35,7 @@ pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
 pub(crate) use check::advice::{advice_counted_by_strict, collect_advice};
 pub(crate) use check::flocks::check_shared_flocks;
 pub(crate) use check::mistakes::find_mistakes;
-pub(crate) use check::refusals::check_refused_lines;
+pub(crate) use check::refusals::{check_refused_lines, is_ignored_by_cron};
 pub(crate) use check::review::{check_missing_settings, review};
 pub(crate) use check::settings::advice_on_settings;
 pub(crate) use host::{BusyBoxCron, CronHost, StoreSetting};
@@ -47,6 +49,7 @@ pub(crate) use read::scheduled::{
     ExpectedJob, abandoned_keys, expected_jobs, notes_on_undeclarable_jobs,
 };
 pub(crate) use read::table::{NameLookup, Table};
+pub(crate) use rerun::{KeyedEntry, entries_with_key};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::keys::lines_with_generated_key;
 pub(crate) use write::remedies::Placement;

@@ -11,7 +11,7 @@ use crate::problem::Problem;
 const COMMANDS: [&str; 4] = ["cd ", "GRANT ", "ALTER ", "CREATE "];
 
 /// The commands of dblock that advice names. A sentence may begin with "dblock" too.
-const SUBCOMMANDS: [&str; 14] = [
+const SUBCOMMANDS: [&str; 15] = [
     "acquire",
     "alert",
     "block",
@@ -21,6 +21,7 @@ const SUBCOMMANDS: [&str; 14] = [
     "force-release",
     "history",
     "init",
+    "rerun",
     "resolve",
     "retire",
     "run",

@@ -56,6 +56,13 @@ pub(crate) fn explain_skip(
             );
             explain_not_run(key, start, why)
         }
+        SkipReason::AlreadyStarted { host } if start.trigger.rerun().is_some() => {
+            let why = problem!(
+                "it was already started on {host}, and must not start twice for one due time",
+                "check how far it got, and add --despite-at-most-once if it is safe to repeat"
+            );
+            explain_not_run(key, start, why)
+        }
         SkipReason::AlreadyStarted { host } => {
             let status = command_for_key("status", key);
             let why = problem!(
@@ -97,6 +104,8 @@ pub(crate) fn advice_on_second_run(start: &ScheduledStart) -> &'static str {
         "each due time starts only once"
     } else if start.is_for_at_most_once_job() {
         "the job has --at-most-once, so it must not run again for this due time"
+    } else if start.trigger.rerun().is_some() {
+        "add --force to run it again"
     } else {
         "leave out --every to run it now"
     }

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use super::decision::due::ScheduledStart;
 use super::decision::skip_reason::SkipReason;
-use super::decision::start::Trigger;
 use crate::lock::{Entry, Holder, Kind, State};
 use crate::records::{Job, Missed};
 use crate::system::moment::StoreTime;
@@ -79,10 +78,14 @@ impl Job {
         &self,
         start: &ScheduledStart,
     ) -> Option<SkipReason> {
-        if !start.may_overlap() || start.trigger == Trigger::Forced {
+        if !start.may_overlap() || start.trigger.overrides_at_most_once() {
             return None;
         }
         let host = self.host_of_run_not_to_repeat(start)?;
+        // A person who asks for a run has to learn that there is none.
+        if start.trigger.rerun().is_some() {
+            return Some(SkipReason::AlreadyStarted { host });
+        }
         Some(SkipReason::Started { host })
     }
 

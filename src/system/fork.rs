@@ -93,7 +93,6 @@ pub(crate) fn redirect_streams_to_null() {
 
 /// Moves this process into a session of its own, and closes every inherited descriptor at which
 /// somebody may wait for an end of file. Standard error stays if it is a file or a terminal.
-#[expect(unsafe_code, reason = "nothing in this process owns those descriptors")]
 pub(crate) fn detach_from_caller() -> io::Result<()> {
     unistd::setsid()?;
 
@@ -105,6 +104,13 @@ pub(crate) fn detach_from_caller() -> io::Result<()> {
         unistd::dup2_stderr(&log)?;
     }
 
+    close_inherited_descriptors();
+    Ok(())
+}
+
+/// Closes every descriptor above standard error that dblock has not opened itself.
+#[expect(unsafe_code, reason = "nothing in this process owns those descriptors")]
+pub(crate) fn close_inherited_descriptors() {
     for number in descriptors_above_stderr() {
         // SAFETY: dblock opens everything with FD_CLOEXEC, so a descriptor without the flag is
         // inherited.
@@ -114,7 +120,6 @@ pub(crate) fn detach_from_caller() -> io::Result<()> {
             }
         }
     }
-    Ok(())
 }
 
 fn descriptors_above_stderr() -> Vec<i32> {

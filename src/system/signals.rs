@@ -231,6 +231,18 @@ pub(crate) fn leave_to_other_threads() {
     SigSet::all().thread_block().ok();
 }
 
+/// Unblocks all signals, and stops ignoring any that the caller or dblock has ignored. Async-signal-safe.
+pub(crate) fn reset_all() -> io::Result<()> {
+    for signal in Signal::iterator().filter(|signal| is_ignored(*signal as i32)) {
+        set_ignored(signal as i32, false)?;
+    }
+    Ok(sigprocmask(
+        SigmaskHow::SIG_SETMASK,
+        Some(&SigSet::empty()),
+        None,
+    )?)
+}
+
 /// Makes it possible to wait for children, even if SIGCHLD was ignored.
 ///
 /// # Errors

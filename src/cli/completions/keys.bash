@@ -24,7 +24,7 @@ _dblock_or_key() {
         OPTIONS_WITH_VALUE) ;;
         *)
             case $command in
-                status | history | metrics | force-release | block | unblock | resolve | retire | check | renew | release)
+                status | history | metrics | force-release | block | unblock | rerun | resolve | retire | check | renew | release)
                     [[ $word == -* ]] || is_key=1
                     ;;
             esac

@@ -250,6 +250,10 @@ impl Refused {
         let reason = output::explain_skip(key, start, skip_reason, rows);
         let mut busy = Self::busy(claim, reason, rows.first());
         let (kind, exit) = match skip_reason {
+            // The person wants a result, and that run may yet fail.
+            SkipReason::Running if start.trigger.rerun().is_some() => {
+                (RefusalKind::Busy, busy.exit)
+            }
             SkipReason::Done { .. }
             | SkipReason::Running
             | SkipReason::Started { .. }

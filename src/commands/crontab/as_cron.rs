@@ -104,18 +104,22 @@ fn imitate_cron(account: &Account, variables: &[(&str, OsString)]) -> Result<(),
     // user, which clears the parent-death signal.
     set_pdeathsig(Signal::SIGKILL)?;
 
+    enter_home(variables)?;
+    account::replace_environment(variables);
+    Ok(())
+}
+
+/// Changes to the directory in which cron starts a job that has these variables.
+pub(in crate::commands) fn enter_home(variables: &[(&str, OsString)]) -> io::Result<()> {
     let home = match variables.iter().rfind(|(name, _)| *name == "HOME") {
         Some((_, home)) => home.clone(),
         None => OsString::new(),
     };
     // Debian's cron runs a job even if the user's home directory is missing.
-    std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/"))?;
-
-    account::replace_environment(variables);
-    Ok(())
+    std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/"))
 }
 
-fn become_user(user: &User) -> Result<(), ConfigError> {
+pub(in crate::commands) fn become_user(user: &User) -> Result<(), ConfigError> {
     account::become_user(user).map_err(|error| {
         ConfigError::Config(problem!(
             "cannot switch to the job's user ({error})",

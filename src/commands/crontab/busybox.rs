@@ -14,7 +14,7 @@ use crate::system::processes;
 const PATH_LINE_SINCE: (u32, u32) = (1, 36);
 
 /// Returns whether the machine's cron is that of BusyBox.
-pub(super) fn has_busybox() -> bool {
+pub(in crate::commands) fn has_busybox() -> bool {
     program().is_some()
 }
 

@@ -16,7 +16,7 @@ use crate::problem::{Problem, problem};
 /// The largest crontab, in bytes.
 pub(super) const SIZE_MAX: u64 = 4 << 20;
 
-pub(super) struct Input<'a> {
+pub(in crate::commands) struct Input<'a> {
     pub file: Option<&'a Path>,
     pub text: String,
     /// Whether each byte has become one character, because the file is not UTF-8.
@@ -25,7 +25,7 @@ pub(super) struct Input<'a> {
 
 impl<'a> Input<'a> {
     /// Reads a crontab. Whether that succeeds or not, `bytes` gets what has been read.
-    pub(super) fn read(
+    pub(in crate::commands) fn read(
         file: Option<&'a Path>,
         source: impl Read,
         bytes: &mut Vec<u8>,
@@ -51,7 +51,7 @@ impl<'a> Input<'a> {
     }
 
     /// Returns a changed text in the encoding of the original.
-    pub(super) fn encode(&self, text: &str) -> Result<Vec<u8>, Error> {
+    pub(in crate::commands) fn encode(&self, text: &str) -> Result<Vec<u8>, Error> {
         if !self.is_latin {
             return Ok(text.into());
         }

@@ -38,7 +38,7 @@ pub(in crate::commands) struct Machine {
 }
 
 /// The user of a line.
-pub(super) struct Account {
+pub(in crate::commands) struct Account {
     pub name: String,
     pub home: PathBuf,
     /// `None` for a caller who is not in /etc/passwd.
@@ -47,7 +47,10 @@ pub(super) struct Account {
 
 impl Account {
     /// Returns the environment of a job, given the variables of its crontab.
-    pub(super) fn variables<'a>(&self, own: Vec<(&'a str, &str)>) -> Vec<(&'a str, OsString)> {
+    pub(in crate::commands) fn variables<'a>(
+        &self,
+        own: Vec<(&'a str, impl Into<OsString>)>,
+    ) -> Vec<(&'a str, OsString)> {
         let mut variables = vec![
             ("HOME", self.home.clone().into()),
             ("LOGNAME", self.name.clone().into()),

@@ -10,13 +10,13 @@
 //! | `inspection.rs`, `store_trial.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
 //! | `target.rs` | how it replaces a crontab |
 
-mod as_cron;
-mod busybox;
+pub(super) mod as_cron;
+pub(super) mod busybox;
 mod check;
 mod declare;
 mod dialogue;
 mod filter;
-mod input;
+pub(super) mod input;
 mod inspection;
 mod install;
 mod installer;
@@ -25,7 +25,7 @@ mod options;
 mod plain_jobs;
 mod source;
 mod store_trial;
-mod target;
+pub(super) mod target;
 
 use std::path::Path;
 

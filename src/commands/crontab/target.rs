@@ -23,14 +23,14 @@ use crate::system::clock;
 use crate::system::replacement::{PRIVATE, write_and_rename, write_new};
 
 #[derive(Clone, Copy)]
-pub(super) enum Target<'a> {
+pub(in crate::commands) enum Target<'a> {
     /// The caller's crontab, managed by crontab(1).
     Own,
     File(&'a Path),
 }
 
 impl Target<'_> {
-    pub(super) fn read(self) -> Result<Vec<u8>, ConfigError> {
+    pub(in crate::commands) fn read(self) -> Result<Vec<u8>, ConfigError> {
         match self {
             Self::Own => run_crontab_program("-l", Stdio::null()),
             Self::File(path) => read_file(path).map_err(|error| {

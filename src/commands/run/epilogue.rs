@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::libc::O_NONBLOCK;
 
 use crate::commands::claim::refusal::{RefusalKind, Refused};
+use crate::commands::rerun::RERUN_REPORT;
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
@@ -115,6 +116,16 @@ impl Epilogue {
         }
     }
 
+    /// Tells `dblock rerun` where to send its signals. If the pid is all that it finds in the end, it knows
+    /// that dblock was killed, and that the job may have run.
+    pub(super) fn write_pid_in_place_of_report(&self) {
+        if let Some(path) = &self.report
+            && path.ends_with(RERUN_REPORT)
+        {
+            write_text(path, &std::process::id().to_string()).ok();
+        }
+    }
+
     /// Runs the hook, if one was given. The hook prints to standard error, because standard output
     /// is the job's. Returns the signal that interrupted the hook, if any.
     pub(super) fn run_hook(
@@ -168,7 +179,10 @@ fn holder_variables(row: &Holder) -> Vec<(&'static str, String)> {
 }
 
 fn write_json(path: &Path, report: &RunReport<'_>) -> io::Result<()> {
-    let text = output::pretty_json(report)?;
+    write_text(path, &output::pretty_json(report)?)
+}
+
+fn write_text(path: &Path, text: &str) -> io::Result<()> {
     let mut file = File::options()
         .write(true)
         .create(true)

@@ -92,6 +92,9 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     }
 
     // Acquire.
+    if args.is_rerun() {
+        epilogue.write_pid_in_place_of_report();
+    }
     let store = settings.endpoint.as_ref();
     let console = setup.console;
     let scheduled_start = setup.scheduled_start.take();

@@ -179,6 +179,9 @@ impl RunSpec {
     }
 
     fn trigger(&self) -> Trigger {
+        if let Some(options) = self.trigger.and_then(TriggerArg::rerun) {
+            return Trigger::Rerun(options);
+        }
         match self.trigger {
             Some(TriggerArg::Manual) => Trigger::Forced,
             None if output::is_interactive() => Trigger::Terminal,

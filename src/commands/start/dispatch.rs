@@ -9,7 +9,7 @@ use crate::commands::session::{Session, console_for};
 use crate::commands::shared::exits::problem_of;
 use crate::commands::{
     alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, hosts,
-    init, metrics, resolve, retire, run, status,
+    init, metrics, rerun, resolve, retire, run, status,
 };
 use crate::config::{self, Sources, StoreChoice};
 use crate::exit::{Exit, Status};
@@ -60,6 +60,7 @@ pub(in crate::commands) fn execute(
         Invocation::ForceRelease(args) => force_release::force_release(session, args),
         Invocation::Block(args) => block::block(session, args),
         Invocation::Unblock(args) => block::unblock(session, args),
+        Invocation::Rerun(args) => rerun::rerun(session, args),
         Invocation::Resolve(args) => resolve::resolve(session, args),
         Invocation::Retire(args) => retire::retire(session, args),
         Invocation::Gc(args) => gc::gc(session, args),

@@ -25,6 +25,19 @@ pub(crate) fn check_refused_lines(table: &Table<'_>, host: &dyn CronHost) -> Vec
     notes
 }
 
+/// Returns whether this host's cron starts no job of a crontab, because it cannot read one of its lines.
+pub(crate) fn is_ignored_by_cron(table: &Table<'_>, host: &dyn CronHost) -> bool {
+    let is_unreadable = |job: &JobLine<'_>| {
+        !unreadable_times(job, false).is_empty()
+            || check_command_length(job).is_some()
+            || job.user.is_some_and(|user| !host.has_user(user))
+    };
+    is_for_debian(table.format, host)
+        && (!table.errors.is_empty()
+            || table.jobs.iter().any(is_unreadable)
+            || !check_variables(table, true).is_empty())
+}
+
 /// Returns the advice on variables for a host without Debian's cron, since other hosts may have it.
 pub(super) fn advice_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     if table.format == Format::Busybox || host.has_debian_cron() {

@@ -15,6 +15,7 @@
 //! This module must not depend on leases.
 
 mod capture;
+mod cron_line;
 mod inner_jobs;
 mod launch;
 mod setsid;
@@ -28,6 +29,7 @@ use nix::libc;
 use nix::unistd::{Pid, getpgid, getpid};
 
 pub(crate) use self::capture::{CaptureError, capture_script_output};
+pub(crate) use self::cron_line::start_like_cron;
 pub(super) use self::inner_jobs::{GUARD_NAME, SPARE_NAME};
 pub use self::launch::JobSpec;
 pub(crate) use self::launch::{

@@ -342,7 +342,7 @@ impl ScheduledStart {
             return wait;
         };
 
-        let from = if self.trigger == Trigger::Forced {
+        let from = if self.trigger.is_certainly_manual() {
             self.started
         } else {
             self.due_at
@@ -355,7 +355,7 @@ impl ScheduledStart {
 
     /// Returns whether `--wait` no longer allows the job to begin, after waiting for `waited`.
     pub(in crate::schedule) fn is_too_late(&self, waited: Duration) -> bool {
-        if self.trigger == Trigger::Forced {
+        if self.trigger.is_certainly_manual() {
             return false;
         }
 

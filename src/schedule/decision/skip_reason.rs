@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::due::ScheduledStart;
 use super::progress::{is_key_taken, renewing_run};
-use super::start::Trigger;
 use crate::lock::{Holder, State};
 use crate::records::Job;
 
@@ -92,11 +91,21 @@ impl Job {
         let rows = &start.without_overlapping_runs(rows);
         self.skip_for_resolution(start, waited)
             .or_else(|| self.skip_for_success(start, rows, waited))
+            .filter(|_| !self.may_repeat_success(start))
             .or_else(|| self.skip_for_overlapping_run(start))
             .or_else(|| self.skip_for_later_declaration(start))
             .or_else(|| self.skip_for_exhausted_tries(start, rows))
             .or_else(|| self.skip_for_renewing_run(start, rows, waited))
             .or_else(|| self.skip_for_run_policy(start, rows, waited))
+    }
+
+    /// Returns whether this is a `dblock rerun --force` of a job that may run twice. A host may lack the
+    /// option that another has started the job with, so the record of that run counts too.
+    fn may_repeat_success(&self, start: &ScheduledStart) -> bool {
+        start.trigger.rerun().is_some_and(|it| it.force)
+            && !start.obeys_at_most_once()
+            && !start.is_for_at_most_once_job()
+            && self.host_of_run_not_to_repeat(start).is_none()
     }
 
     fn skip_for_resolution(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
@@ -144,7 +153,7 @@ impl Job {
             return None;
         }
 
-        if start.trigger != Trigger::Forced
+        if !start.trigger.overrides_at_most_once()
             && let Some(host) = self.host_of_run_not_to_repeat(start)
         {
             return Some(SkipReason::AlreadyStarted { host });
@@ -273,6 +282,7 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::schedule::Stage;
+    use crate::schedule::Trigger;
     use crate::schedule::decision::due::{HOUR, MINUTE};
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now, start};
 

@@ -18,16 +18,42 @@ pub(crate) enum Trigger {
     Terminal,
     /// Certainly a person, who has said so with `--trigger manual`.
     Forced,
+    /// A person, through `dblock rerun`. Unlike `Forced`, it obeys `--at-most-once` unless told not to.
+    Rerun(RerunOptions),
+}
+
+/// What the person has allowed `dblock rerun` to repeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct RerunOptions {
+    /// A success, unless the job must not start twice.
+    pub force: bool,
+    /// An unsuccessful run of a job that must not start twice.
+    pub despite_at_most_once: bool,
 }
 
 impl Trigger {
     pub(crate) fn is_manual(self) -> bool {
-        matches!(self, Self::Terminal | Self::Forced)
+        self == Self::Terminal || self.is_certainly_manual()
+    }
+
+    pub(in crate::schedule) fn is_certainly_manual(self) -> bool {
+        matches!(self, Self::Forced | Self::Rerun(_))
+    }
+
+    pub(crate) fn rerun(self) -> Option<RerunOptions> {
+        match self {
+            Self::Rerun(options) => Some(options),
+            _ => None,
+        }
+    }
+
+    pub(in crate::schedule) fn overrides_at_most_once(self) -> bool {
+        self == Self::Forced || self.rerun().is_some_and(|it| it.despite_at_most_once)
     }
 
     /// A terminal is not enough, because `docker exec -t` and `ssh -t` give one to each host's cron.
     pub(in crate::schedule) fn is_exempt_from_tries(self) -> bool {
-        self == Self::Forced
+        self.is_certainly_manual()
     }
 }
 

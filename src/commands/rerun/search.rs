@@ -1,0 +1,214 @@
+//! Finds the one crontab entry that has a key.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use anyhow::Error;
+use nix::unistd::{User, geteuid};
+
+use super::crontabs::{Cron, Crontab};
+use super::environment::account_of;
+use crate::cli::{CrontabFormat as Format, StoreArgs};
+use crate::commands::crontab::busybox::has_busybox;
+use crate::commands::crontab::machine::Machine;
+use crate::commands::session::Session;
+use crate::config::{self, ConfigError, Sources};
+use crate::crontab::{self, CronHost as _, KeyedEntry, Table};
+use crate::lock::Key;
+use crate::masking::shown_command;
+use crate::output;
+use crate::output::text::sanitize;
+use crate::problem::{Problem, problem};
+use crate::system::account;
+
+pub(super) struct Found {
+    pub entry: KeyedEntry,
+    pub user: User,
+    pub cron: Cron,
+    pub crontab: Rc<Crontab>,
+}
+
+/// Why no entry can be run.
+pub(super) enum Missing {
+    /// No crontab has the key, except those in `unreadable`, which mention it.
+    NotHere {
+        unreadable: Vec<String>,
+    },
+    Refused(Problem),
+}
+
+impl Found {
+    fn place(&self) -> String {
+        format!("line {} of {}", self.entry.line, self.crontab.name)
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let command = shown_command(&self.entry.command);
+        sanitize(&format!(
+            "{}, as {}: {command}",
+            self.place(),
+            self.user.name
+        ))
+    }
+}
+
+pub(super) fn find(key: &Key) -> Result<Found, Missing> {
+    if has_busybox() {
+        return Err(Missing::Refused(problem!(
+            "BusyBox's crond passes its own environment on to the jobs, so dblock cannot run an \
+             entry as it would",
+            "run the entry's command by hand, with --trigger manual"
+        )));
+    }
+
+    let (mut all, unreadable) = entries_with_key(key);
+    // A plain lock under a scheduled job's key is another command that must not overlap with the job.
+    if all.iter().any(|found| found.entry.is_scheduled) {
+        all.retain(|found| found.entry.is_scheduled);
+    }
+
+    let mut distinct: Vec<Found> = Vec::new();
+    for found in all {
+        let is_known = distinct
+            .iter()
+            .any(|it| it.user.uid == found.user.uid && it.entry.runs_like(&found.entry));
+        if !is_known {
+            distinct.push(found);
+        }
+    }
+    if distinct.len() > 1 {
+        let list: Vec<_> = distinct.iter().map(Found::describe).collect();
+        return Err(Missing::Refused(problem!(
+            "\"{key}\" is on entries that differ, so nothing was run: {}",
+            "run the right one by hand, with --trigger manual",
+            list.join("; and ")
+        )));
+    }
+
+    let found = distinct.pop().ok_or(Missing::NotHere { unreadable })?;
+    match obstacle(&found, key) {
+        Some(why) => Err(Missing::Refused(why)),
+        None => Ok(found),
+    }
+}
+
+/// Returns the entries, and the names of the crontabs that mention the key but cannot be read.
+fn entries_with_key(key: &Key) -> (Vec<Found>, Vec<String>) {
+    let machine = Machine::new(&StoreArgs::default());
+    let cron = if machine.has_debian_cron() {
+        Cron::Debian
+    } else {
+        Cron::Cronie
+    };
+
+    let (mut all, mut unreadable) = (Vec::new(), Vec::new());
+    for crontab in cron.crontabs().into_iter().map(Rc::new) {
+        let text = &crontab.input.text;
+        if !text.contains("dblock") {
+            continue;
+        }
+
+        let format = match crontab.owner {
+            Some(_) => Format::User,
+            None => Format::System,
+        };
+        let table = Table::read(text, Some(format), &machine).ok();
+        let Some(table) = table.filter(|table| !crontab::is_ignored_by_cron(table, &machine))
+        else {
+            if text.contains(key.as_str()) {
+                unreadable.push(crontab.name.clone());
+            }
+            continue;
+        };
+
+        for entry in crontab::entries_with_key(&table, key) {
+            let user = match &entry.user {
+                Some(name) => User::from_name(name).ok().flatten(),
+                None => crontab.owner.clone(),
+            };
+            all.extend(user.map(|user| Found {
+                entry,
+                user,
+                cron,
+                crontab: Rc::clone(&crontab),
+            }));
+        }
+    }
+    (all, unreadable)
+}
+
+fn obstacle(found: &Found, key: &Key) -> Option<Problem> {
+    let place = found.place();
+    if found.entry.is_service {
+        Some(problem!(
+            "\"{key}\" is a service ({place}), which cron starts again by itself"
+        ))
+    } else if found.entry.tests_date_under_lock {
+        Some(problem!(
+            "\"{key}\" tests the date under the lock ({place}), so it might do nothing today and \
+             still count as a success",
+            "run its command by hand without the test, and with --trigger manual"
+        ))
+    } else if found.user.uid != geteuid() && !geteuid().is_root() {
+        let user = &found.user.name;
+        Some(problem!("\"{key}\" runs as {user} ({place})").advise(advice_on_sudo(key)))
+    } else {
+        None
+    }
+}
+
+fn advice_on_sudo(key: &Key) -> String {
+    format!("run 'sudo {}'", output::command_for_key("rerun", key))
+}
+
+impl Missing {
+    pub(super) fn into_error(self, key: &Key, session: Session) -> Error {
+        let problem = match self {
+            Self::Refused(problem) => problem,
+            Self::NotHere { unreadable } => explain_absence(key, &unreadable, session),
+        };
+        ConfigError::Config(problem).into()
+    }
+}
+
+fn explain_absence(key: &Key, unreadable: &[String], session: Session) -> Problem {
+    let host = config::claimant(&[], None).host;
+    let is_root = geteuid().is_root();
+    let which = if is_root { "" } else { " that you can read" };
+    let mut text = format!("no crontab on {host}{which} has an entry with the key \"{key}\"");
+
+    let hosts = Vec::from_iter(hosts_of_job(key, session).unwrap_or_default());
+    if !hosts.is_empty() {
+        text += &format!("; the job is started on {}", sanitize(&hosts.join(", ")));
+    }
+
+    let problem = Problem::from(text);
+    if !unreadable.is_empty() {
+        let names = sanitize(&unreadable.join(" and "));
+        problem.advise(format!(
+            "{names} has a mistake and was left out, so check it with 'dblock crontab --check'"
+        ))
+    } else if is_root {
+        problem
+    } else {
+        problem.advise(format!("for another user's job, {}", advice_on_sudo(key)))
+    }
+}
+
+/// Returns the hosts that start a job, if the caller's settings name a store.
+fn hosts_of_job(key: &Key, mut session: Session) -> Result<BTreeSet<String>, Error> {
+    // `sudo -E` keeps the variables that lead to the person's settings, and those may name a command to run.
+    let is_behind_sudo = config::person(&[], None).user != config::claimant(&[], None).user;
+    if geteuid().is_root()
+        && is_behind_sudo
+        && let Some(root) = User::from_uid(geteuid())?
+    {
+        account::replace_environment(&account_of(&root).variables(Vec::<(_, &str)>::new()));
+        session = Session::from_store_args(None, Sources::new(&StoreArgs::default()));
+    }
+
+    let mut session = session.without_retries()?;
+    let declarations = session.ask(|store| store.declarations(Some(key)))?;
+    let entries = declarations.schedules.iter().flat_map(|job| job.hosts());
+    Ok(entries.map(|entry| entry.host.clone()).collect())
+}

@@ -1,0 +1,262 @@
+//! The entries that have a key, in the form in which `dblock rerun` runs them.
+
+use super::read::arguments::parse_run_options;
+use super::read::command::{random_delay, simple_commands};
+use super::read::date_test::has_date_test;
+use super::read::dated_job::DatedJob;
+use super::read::directives::NamedKeys;
+use super::read::expansion::expanded_arguments;
+use super::read::job_line::JobLine;
+use super::read::launch::Launch;
+use super::read::locked::{LockedCommand, calls_of_dblock};
+use super::read::table::Table;
+use crate::lock::Key;
+use crate::script::steps::is_among;
+use crate::system::shell::quote;
+
+/// Behind these programs, dblock runs as another user or with other files, and cannot write a report for its caller.
+const CHANGE_USER_OR_HOST: &str = "chpst chroot doas docker gosu kubectl nsenter podman runuser \
+    setpriv ssh su su-exec sudo systemd-run";
+
+/// An entry that starts `dblock run` with a certain key.
+#[derive(Clone, Debug)]
+pub(crate) struct KeyedEntry {
+    pub line: usize,
+    /// `None` is the user whose crontab it is.
+    pub user: Option<String>,
+    /// The command as it is written.
+    pub command: String,
+    pub variables: Vec<(String, String)>,
+    pub is_scheduled: bool,
+    pub is_service: bool,
+    /// Whether the job might do nothing today, and still count as a success.
+    pub tests_date_under_lock: bool,
+    pub has_note: bool,
+    /// Whether a further `--report` would reach dblock's caller.
+    pub can_report: bool,
+    /// The rest of the line up to the word `run`, and after it.
+    around_options: [String; 2],
+    variables_digest: u64,
+}
+
+/// Returns the entries of a crontab that have a key.
+pub(crate) fn entries_with_key(table: &Table<'_>, key: &Key) -> Vec<KeyedEntry> {
+    table
+        .jobs
+        .iter()
+        .filter(|job| key_of(job).as_ref() == Some(key))
+        .filter_map(KeyedEntry::from_job)
+        .collect()
+}
+
+fn key_of(job: &JobLine<'_>) -> Option<Key> {
+    let locked = LockedCommand::parse(job)?;
+    let written = locked.value("key")?;
+    if !written.contains('$') {
+        return Key::new(written).ok();
+    }
+
+    let calls = calls_of_dblock(job, &NamedKeys::new());
+    let arguments = expanded_arguments(job, calls.first()?);
+    let (options, _) = parse_run_options(arguments.get(1..)?).ok()?;
+    let key = options.into_iter().find(|option| option.name == "key")?;
+    Key::new(&key.value?).ok()
+}
+
+impl KeyedEntry {
+    fn from_job(written: &JobLine<'_>) -> Option<Self> {
+        let command = without_date_test(written, without_random_delay(written));
+        let job = written.with_command(&command)?;
+        let locked = LockedCommand::parse(&job)?;
+
+        let after_run = job.tokens[locked.before.len() + 1].span.end;
+        let mut rest = command[after_run..].to_owned();
+        if let Some(trigger) = locked.option("trigger") {
+            let span = trigger.span.start - after_run..trigger.span.end - after_run;
+            rest.replace_range(span, "");
+        }
+        rest += job.tail.trim_end_matches('\n');
+
+        let launchers = simple_commands(&job.tokens[..=locked.before.len()]).last()?;
+        let is_out_of_reach = launchers
+            .iter()
+            .any(|word| is_among(CHANGE_USER_OR_HOST, word.file_name()));
+        let job_span = locked.command.first()?.span.start..locked.command.last()?.span.end;
+        let variables = Launch::from_store_options(written, &[])?.variables();
+
+        Some(Self {
+            line: job.line,
+            user: job.user.map(str::to_owned),
+            command: written.command.to_owned(),
+            variables: variables
+                .into_iter()
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+            is_scheduled: locked.option("every").is_some(),
+            is_service: locked.option("service").is_some(),
+            tests_date_under_lock: has_date_test(&command[job_span]),
+            has_note: locked.option("note").is_some(),
+            can_report: locked.option("report").is_none() && !is_out_of_reach,
+            around_options: [command[..after_run].to_owned(), rest],
+            variables_digest: job.variables.digest(),
+        })
+    }
+
+    /// Returns whether two entries do the same, whatever their times and their users.
+    pub(crate) fn runs_like(&self, other: &Self) -> bool {
+        let script_and_input = |entry: &Self| {
+            let (script, input) = entry.script_and_input(&[]);
+            (script.trim_end().to_owned(), input)
+        };
+        self.variables_digest == other.variables_digest
+            && script_and_input(self) == script_and_input(other)
+    }
+
+    /// Returns what cron would give to the shell and to its standard input, if `run` also had these options.
+    pub(crate) fn script_and_input(&self, options: &[String]) -> (String, String) {
+        let [mut line, rest] = self.around_options.clone();
+        for word in options {
+            line += &format!(" {}", quote(word).replace('%', "\\%"));
+        }
+        split_at_percent(&(line + &rest))
+    }
+}
+
+fn without_random_delay<'a>(job: &JobLine<'a>) -> &'a str {
+    match random_delay(&job.tokens) {
+        Some(delay) => &job.command[job.tokens[delay.token_count].span.start..],
+        None => job.command,
+    }
+}
+
+/// Removes one of the usual date tests from the beginning of a job's command.
+fn without_date_test(job: &JobLine<'_>, command: &str) -> String {
+    if let Some(dated) = DatedJob::parse(command) {
+        return dated.job;
+    }
+
+    // In `TEST && dblock run …; other`, the test decides only about dblock.
+    if let Some(job) = job.with_command(command)
+        && let Some(locked) = LockedCommand::parse(&job)
+        && locked.date_test().is_some()
+    {
+        return command[locked.program.span.start..].to_owned();
+    }
+    command.to_owned()
+}
+
+/// Applies cron's rule: the first `%` ends the command, and further ones are the line ends of its input.
+/// A backslash protects a `%`, and in the command also another backslash.
+fn split_at_percent(line: &str) -> (String, String) {
+    let mut letters = line.chars();
+    let script = unescape_up_to_percent(&mut letters, &['%', '\\']);
+
+    let mut input = String::new();
+    while !letters.as_str().is_empty() {
+        input += &unescape_up_to_percent(&mut letters, &['%']);
+        input.push('\n');
+    }
+    (script, input)
+}
+
+fn unescape_up_to_percent(letters: &mut std::str::Chars<'_>, protected: &[char]) -> String {
+    let mut text = String::new();
+    while let Some(c) = letters.next() {
+        match c {
+            '%' => break,
+            '\\' => {
+                let next = letters.next();
+                if !next.is_some_and(|next| protected.contains(&next)) {
+                    text.push('\\');
+                }
+                text.extend(next);
+            }
+            _ => text.push(c),
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::CrontabFormat as Format;
+    use crate::crontab::NameLookup;
+
+    struct NoNames;
+
+    impl NameLookup for NoNames {
+        fn has_user(&self, _: &str) -> bool {
+            false
+        }
+
+        fn finds_program(&self, _: &str, _: &str) -> bool {
+            false
+        }
+    }
+
+    fn entries(text: &str) -> Vec<KeyedEntry> {
+        let table = Table::read(text, Some(Format::User), &NoNames).expect(text);
+        entries_with_key(&table, &Key::new("k").expect("a key"))
+    }
+
+    fn entry(command: &str) -> KeyedEntry {
+        entries(&format!("0 2 * * * {command}\n")).remove(0)
+    }
+
+    #[test]
+    fn a_delay_a_date_test_and_the_trigger_are_dropped_and_all_else_stays() {
+        let test = r#"[ "$(date -d tomorrow +\%d)" = 01 ]"#;
+        for (command, script) in [
+            (
+                r"sleep $((RANDOM \% 60)); cd a && dblock run -k k job >log || true",
+                "cd a && dblock run X -k k job >log || true",
+            ),
+            (
+                &format!("{test} && dblock run -k k job; b"),
+                "dblock run X -k k job; b",
+            ),
+            (
+                &format!("if {test}; then cd a && dblock run -k k job; fi"),
+                "cd a && dblock run X -k k job",
+            ),
+            (
+                "sleep 5; dblock run --trigger scheduled -k k job --trigger x",
+                "sleep 5; dblock run X  -k k job --trigger x",
+            ),
+        ] {
+            let (found, _) = entry(command).script_and_input(&["X".to_owned()]);
+            assert_eq!(found, script);
+        }
+    }
+
+    #[test]
+    fn a_percent_sign_in_an_added_option_stays_text() {
+        let options = ["50% 'sure'".to_owned()];
+        let (script, input) = entry(r"dblock run -k k job a\%b %x%y\%z").script_and_input(&options);
+        assert_eq!(script, r"dblock run '50% '\''sure'\''' -k k job a%b ");
+        assert_eq!(input, "x\ny%z\n");
+    }
+
+    #[test]
+    fn a_key_may_come_from_a_variable_of_the_crontab() {
+        let text = "NAME=k\n@daily dblock run --key $NAME job\nNAME=l\n@daily dblock run --key $NAME job\n";
+        assert_eq!(Vec::from_iter(entries(text).iter().map(|it| it.line)), [2]);
+    }
+
+    #[test]
+    fn entries_are_alike_unless_their_commands_or_variables_differ() {
+        let text = "@daily dblock run -k k job\nMAILTO=x\n@reboot sleep $RANDOM && dblock run -k k job\n\
+                    @daily dblock run -k k job 2\nSTAGE=test\n@daily dblock run -k k job\n";
+        let all = entries(text);
+        let are_alike = Vec::from_iter(all.iter().map(|other| all[0].runs_like(other)));
+        assert_eq!(are_alike, [true, true, false, false]);
+    }
+
+    #[test]
+    fn no_report_is_added_behind_sudo_or_beside_another() {
+        assert!(entry("sudo true; flock -n f dblock run -k k sudo job").can_report);
+        assert!(!entry("cd a && sudo -u app dblock run -k k job").can_report);
+        assert!(!entry("dblock run -k k --report r job").can_report);
+    }
+}
