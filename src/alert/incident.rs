@@ -221,6 +221,9 @@ impl Incident<'_> {
     }
 
     fn send(&mut self, notification: fn(Alert) -> Notification, mut alert: Alert) {
+        if alert.kind().policy().quotes_output && alert.output.is_none() {
+            alert.log = self.facts.log_of_failed_run();
+        }
         alert.command = self.facts.command_for(alert.kind());
         alert.next_due = self
             .facts

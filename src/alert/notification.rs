@@ -98,6 +98,8 @@ pub(crate) struct Alert {
     pub severity: AlertSeverity,
     /// The last lines of the job, if they show the cause.
     pub output: Option<String>,
+    /// Where those lines are instead, if the job writes them to a file.
+    pub log: Option<String>,
     /// The job's masked command, and when it is next due. Whoever is woken needs both to decide what to do.
     pub command: Option<String>,
     pub next_due: Option<StoreTime>,
@@ -115,6 +117,7 @@ impl Alert {
             },
             diagnosis,
             output: None,
+            log: None,
             command: None,
             next_due: None,
             restore_noticed: None,

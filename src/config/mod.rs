@@ -10,7 +10,6 @@
 //! | `mysql_options.rs`, `option_file.rs` | the settings of MySQL's own clients |
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
-//! | `cron_variables.rs` | what a crontab has added to the environment |
 //! | `caller.rs` | this process, and its enclosing jobs |
 //! | `withheld_url.rs` | the store of a nested run that has not inherited `DBLOCK_URL` |
 //! | `lints.rs`, `command_lints.rs`, `key_lints.rs` | advice about likely mistakes in settings, command lines and keys |
@@ -20,7 +19,6 @@
 mod access;
 mod caller;
 mod command_lints;
-mod cron_variables;
 mod defaults;
 mod environment;
 #[cfg(test)]
@@ -52,8 +50,8 @@ pub(crate) use caller::{
     machine_fingerprint, outer_leases, person, surrounding_lease, working_directory,
 };
 pub(crate) use command_lints::{check_invisible_character, command_line_lints};
-pub(crate) use cron_variables::cron_environment;
 pub(crate) use defaults::{has_default, turns_on, with_defaults};
+pub(crate) use environment::looks_like_cron;
 pub(crate) use environment::{
     cron_tz, cron_zones, has_url_variable, login_shell, mail_to, preferred_hosts, search_path,
     secret_values, state_directories, terminal_has_control_sequences, tz, wants_colors,

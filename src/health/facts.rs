@@ -5,13 +5,14 @@ use std::time::Duration;
 use super::deadlock::Deadlock;
 use super::kind::DiagnosisKind;
 use super::past::{Past, Success};
-use crate::lock::{Claimant, Holder, Key, Kind, State, TimeLimit, Waiter};
+use crate::lock::{Claimant, Ending, Holder, Key, Kind, State, TimeLimit, Waiter};
 use crate::masking::shown_command;
 use crate::output::Suggester;
 use crate::output::sentences::user_at_host;
 use crate::output::text::format_time_with_zone;
 use crate::records::{Job, Resolution, Service};
 use crate::schedule::{is_too_long, is_usual_duration};
+use crate::script::redirections::file_for_errors;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Everything known about a key.
@@ -166,6 +167,21 @@ impl<'a> Facts<'a> {
             && job.failed_at().is_none()
             && self.has_failed_to_start_since(job.first_open_due_time())
             && self.has_confirmed_mismatch()
+    }
+
+    /// Says where the output of the last run is, if that has failed and its command names a log file.
+    pub(crate) fn log_of_failed_run(&self) -> Option<String> {
+        let run = self.past.last.as_ref().filter(|_| self.past.failures > 0)?;
+        if run.ending == Ending::NotStarted {
+            return None;
+        }
+
+        let file = file_for_errors(&shown_command(&run.claimant.command))?;
+        let mut text = format!("the job's command redirects it to {file}");
+        if file != "/dev/null" {
+            text += &format!(" on {}", run.claimant.host);
+        }
+        Some(text)
     }
 
     /// Returns the masked command that a kind of trouble is about. Other commands may share a job's key.

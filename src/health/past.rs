@@ -14,9 +14,6 @@ pub(crate) const RUNS_JUDGED: u32 = 20;
 /// Number of successes that are needed to know how long a job usually takes.
 const SUCCESSES_MIN: usize = 3;
 
-/// Number of runs that are searched for one that cron has started.
-const RUNS_SEARCHED_FOR_CRON: usize = 3;
-
 /// A successful run.
 #[derive(Clone, Debug)]
 pub(crate) struct Success {
@@ -123,7 +120,7 @@ impl Past {
         let runs = counted_runs(entries, successes);
         let failures = runs.clone().take_while(|entry| entry.is_failure()).count();
         runs.filter(|entry| entry.resolution_reason().is_none())
-            .take(failures + RUNS_SEARCHED_FOR_CRON)
+            .take(failures.max(1))
     }
 
     /// Like [`Self::from_history`], but also uses the recorded context of each run, such as its working directory.
@@ -142,15 +139,6 @@ impl Past {
             .next()
             .filter(|entry| entry.resolution_reason().is_some());
 
-        let mut details = context
-            .map(|context| context.details.clone())
-            .unwrap_or_default();
-        // A rerun by hand does not know the crontab's variables, but the next one needs them too.
-        details.cron = runs
-            .clone()
-            .filter(|run| last.is_some_and(|last| last.claimant.command == run.claimant.command))
-            .find_map(|run| contexts.get(&run.grant)?.details.cron.clone());
-
         let failed: Vec<_> = runs.take_while(|entry| entry.is_failure()).collect();
         let interruptions = failed
             .iter()
@@ -159,8 +147,8 @@ impl Past {
 
         Self {
             last: last.cloned().map(Box::new),
-            directory: context.and_then(working_directory),
-            details,
+            directory: context.and_then(|context| context.directory.clone()),
+            details: context.map(|it| it.details.clone()).unwrap_or_default(),
             due: context.and_then(RunContext::due_time),
             resolution: resolution.cloned().map(Box::new),
             success: successes.last().and_then(Success::from_entry),
@@ -217,9 +205,4 @@ fn median_duration<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration
 
     lengths.sort_unstable();
     Some(lengths[lengths.len() / 2])
-}
-
-fn working_directory(context: &RunContext) -> Option<String> {
-    let in_details = || context.details.cron.as_ref()?.directory.clone();
-    context.directory.clone().or_else(in_details)
 }

@@ -7,9 +7,9 @@ use super::recorded_command;
 use crate::crontab::has_date_test;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
-use crate::output::RunLine;
 use crate::output::sentences::{describe_successor, user_at_host};
 use crate::output::text::format_duration;
+use crate::output::{self, RunLine};
 
 /// A command that frees a key, and what it will do.
 pub(crate) struct Remedy {
@@ -65,18 +65,6 @@ const SET_VARIABLES: &str = "first export any variables that the job needs";
 /// The same for a command that the user copies from the crontab, often because it reads a variable.
 const SET_CRONTABS_VARIABLES: &str = "first export any variables that the crontab sets";
 
-/// Returns which variables to set for a suggested command, if any.
-fn advice_on_variables(facts: Facts<'_>) -> Option<String> {
-    match &facts.past.details.cron {
-        None => Some(SET_VARIABLES.to_owned()),
-        Some(cron) if cron.names.is_empty() => None,
-        Some(cron) => Some(format!(
-            "first export {} as in the crontab",
-            cron.names.join(", ")
-        )),
-    }
-}
-
 /// Returns what to do before running a job with no recorded start, if anything.
 fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
     // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
@@ -121,18 +109,25 @@ pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
         return None;
     }
 
-    let who = facts.last_runner()?;
-    let command = rerun_command(facts, who, false)?;
-    let mut remarks = vec![format!("as {}", who.user)];
+    let rerun = Rerun::as_same_user_and_host(facts.last_runner());
+    let (command, place, variables) = match rerun.crontab_entry(facts) {
+        Some((command, place)) => (command, place, None),
+        None => {
+            let who = rerun.who?;
+            let command = long_command(facts, who, false)?;
+            (command, format!("as {}", who.user), Some(SET_VARIABLES))
+        }
+    };
+    let mut remarks = vec![place];
     remarks.extend(warning_of_deadline(facts));
     remarks.extend(advice_before_first_run(facts));
-    remarks.extend(advice_on_variables(facts));
+    remarks.extend(variables.map(str::to_owned));
     Some(FollowUp::only_on_card("run it", command).with_effect(&remarks.join("; ")))
 }
 
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe
 /// to offer.
-fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
+fn long_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
     // The history does not record `--slots`, and a rerun with the wrong number of slots would lock
     // out all other runs.
     let has_slots = facts.past.has_slots || facts.rows.iter().any(|row| row.slots > 1);
@@ -186,35 +181,66 @@ fn rerun_command(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Opt
 pub(crate) struct Rerun<'a> {
     /// Whose run to repeat, if that is known.
     who: Option<&'a Claimant>,
-    /// Where and when to run it.
-    circumstances: Vec<String>,
+    /// Whether the host of that run may be dead.
+    needs_another_host: bool,
+    needs_a_fix: bool,
 }
 
 impl<'a> Rerun<'a> {
     /// As the same user on the same host.
     pub(crate) fn as_same_user_and_host(who: Option<&'a Claimant>) -> Self {
-        let circumstances = match who {
-            Some(who) => vec![format!("as {} on {}", who.user, who.host)],
-            None => Vec::new(),
-        };
-        Self { who, circumstances }
+        Self {
+            who,
+            needs_another_host: false,
+            needs_a_fix: false,
+        }
     }
 
     /// As before, but not until the cause of a failure is fixed.
     pub(super) fn after_a_fix(who: Option<&'a Claimant>) -> Self {
-        let mut rerun = Self::as_same_user_and_host(who);
-        rerun
-            .circumstances
-            .push("once the cause is fixed".to_owned());
-        rerun
+        Self {
+            needs_a_fix: true,
+            ..Self::as_same_user_and_host(who)
+        }
     }
 
     /// As the same user, whose host may be dead.
     pub(super) fn on_another_host(who: &'a Claimant) -> Self {
         Self {
-            who: Some(who),
-            circumstances: vec![format!("as {} on a host that is up", who.user)],
+            needs_another_host: true,
+            ..Self::as_same_user_and_host(Some(who))
         }
+    }
+
+    fn place(&self, user: &str, host: &str) -> String {
+        if self.needs_another_host && self.who.is_some_and(|who| who.host == host) {
+            format!("as {user} on a host that is up")
+        } else {
+            format!("as {user} on {host}")
+        }
+    }
+
+    /// Returns `dblock rerun KEY` and where to run it, if a host has found the job in its crontabs.
+    fn crontab_entry(&self, facts: Facts<'_>) -> Option<(String, String)> {
+        let job = facts.schedule?;
+        // Another command may share the job's key.
+        let is_other_command = self.who.is_some_and(|who| !job.is_own_command(who));
+        if is_other_command && facts.past.due.is_none() {
+            return None;
+        }
+
+        let is_same = |host: &str| self.who.is_some_and(|who| who.host == host);
+        let entry = job.host_for_rerun(|host| is_same(host) != self.needs_another_host)?;
+        let mut command = output::rerun_command(facts.key);
+
+        // The run that has failed was itself a repetition of a success.
+        let first_open = job.first_open_due_time();
+        let is_for_open_due_time =
+            (facts.past.due).is_some_and(|due| due.taken_as_store_time() >= first_open);
+        if first_open > job.now && !is_for_open_due_time && !facts.uses_at_most_once() {
+            command += " --force";
+        }
+        Some((command, self.place(&entry.user, &entry.host)))
     }
 
     /// Returns a diagnosis with this advice, or with the reason why a new run has to wait.
@@ -235,11 +261,7 @@ impl<'a> Rerun<'a> {
                 "check how far the job got on {host}; because of --at-most-once, no host will run \
                  it again"
             );
-            return with_at_most_once_choices(
-                facts,
-                Diagnosis::new(kind, headline, &step),
-                self.who,
-            );
+            return with_at_most_once_choices(facts, Diagnosis::new(kind, headline, &step), self);
         }
         if let Some(step) = advice_if_key_is_busy(facts, kind) {
             return Diagnosis::new(kind, headline, &step);
@@ -254,17 +276,29 @@ impl<'a> Rerun<'a> {
                 .with_card_command("dismiss", resolve_command(facts));
         }
 
-        let command = self.who.and_then(|who| rerun_command(facts, who, false));
-        let mut remarks = vec![self.circumstances.join(", ")];
+        let (command, place, variables) = match self.crontab_entry(facts) {
+            Some((command, place)) => (Some(command), Some(place), None),
+            None => {
+                let command = self.who.and_then(|who| long_command(facts, who, false));
+                let place = self.who.map(|who| self.place(&who.user, &who.host));
+                let variables = match command {
+                    Some(_) => SET_VARIABLES,
+                    None => SET_CRONTABS_VARIABLES,
+                };
+                (command, place, Some(variables))
+            }
+        };
+        let mut circumstances = Vec::from_iter(place);
+        circumstances.extend(
+            self.needs_a_fix
+                .then(|| "once the cause is fixed".to_owned()),
+        );
+
+        let mut remarks = vec![circumstances.join(", ")];
         remarks.extend(warning_of_deadline(facts));
         if facts.schedule.is_some() {
             remarks.extend(advice_before_first_run(facts));
-            remarks.extend(match command {
-                Some(_) => advice_on_variables(facts),
-                None => Some(SET_CRONTABS_VARIABLES.to_owned()),
-            });
-        } else if command.is_some() && facts.past.details.cron.is_some() {
-            remarks.extend(advice_on_variables(facts));
+            remarks.extend(variables.map(str::to_owned));
         }
         remarks.retain(|remark| !remark.is_empty());
         let effect = remarks.join("; ");
@@ -276,6 +310,11 @@ impl<'a> Rerun<'a> {
                 NextStep::Sentence(run_crontab_line(facts, "by hand"))
             }
             (None, Some(_)) => NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
+            // Without a schedule, no host records whether its crontabs have the key.
+            (None, None) if facts.past.details.cron.is_some() => NextStep::Sentence(format!(
+                "start the job again, with '{}' if it is in a crontab",
+                output::rerun_command(facts.key)
+            )),
             (None, None) => NextStep::Sentence("start the job again".to_owned()),
         };
         if is_past_deadline(facts) {
@@ -336,17 +375,23 @@ pub(super) fn resolve_command(facts: Facts<'_>) -> String {
 fn with_at_most_once_choices(
     facts: Facts<'_>,
     diagnosis: Diagnosis,
-    who: Option<&Claimant>,
+    rerun: &Rerun<'_>,
 ) -> Diagnosis {
-    let (step, set_variables) = match who.and_then(|who| rerun_command(facts, who, true)) {
-        Some(command) => (NextStep::Command(command), advice_on_variables(facts)),
-        None => (
-            NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
-            Some(SET_VARIABLES.to_owned()),
-        ),
+    let (step, place, variables) = match rerun.crontab_entry(facts) {
+        Some((command, place)) => {
+            let step = NextStep::Command(command + " --despite-at-most-once");
+            (step, Some(place), None)
+        }
+        None => {
+            let step = match rerun.who.and_then(|who| long_command(facts, who, true)) {
+                Some(command) => NextStep::Command(command),
+                None => NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
+            };
+            let user = rerun.who.map(|who| format!("as {}", who.user));
+            (step, user, Some(SET_VARIABLES.to_owned()))
+        }
     };
-    let user = who.map(|who| format!("as {}", who.user));
-    let remarks = [user, warning_of_deadline(facts), set_variables];
+    let remarks = [place, warning_of_deadline(facts), variables];
     let effect = remarks.into_iter().flatten().collect::<Vec<_>>().join("; ");
 
     let rerun =

@@ -114,9 +114,16 @@ pub(crate) struct Answer {
 }
 
 impl Call {
-    /// Returns the call that adds a start to its job's roster, if that needs it.
-    pub(crate) fn note_host(key: &Key, start: Option<&ScheduledStart>) -> Option<Self> {
-        Some(Self::NoteHost(Box::new(Sighting::if_needed(key, start?)?)))
+    /// Returns the call that adds a start to its job's roster, if that needs it. Only then does it ask
+    /// whether this host `can_rerun` the job.
+    pub(crate) fn note_host(
+        key: &Key,
+        start: Option<&ScheduledStart>,
+        can_rerun: fn(&Key) -> bool,
+    ) -> Option<Self> {
+        let mut sighting = Sighting::if_needed(key, start?)?;
+        sighting.set_can_rerun(can_rerun(key));
+        Some(Self::NoteHost(Box::new(sighting)))
     }
 
     /// Makes the call.

@@ -24,7 +24,9 @@ pub(crate) use sentences::{
     describe_removed_lease, explain_busy, explain_not_run, explain_not_run_yet, explain_skip,
 };
 pub(crate) use store_options::{set_store_options, store_options};
-pub(crate) use suggester::{RunLine, Suggester, command_for_key, format_duration_option};
+pub(crate) use suggester::{
+    RunLine, Suggester, command_for_key, format_duration_option, rerun_command,
+};
 pub(crate) use text::{
     format_duration, format_exact_duration, format_time_from_now, now_in_rfc3339, sanitize,
 };

@@ -6,7 +6,7 @@ use super::store_options::store_options;
 use super::text::{sanitize, shell_word};
 use crate::crontab::{has_date_test, has_dated_release_path};
 use crate::lock::Key;
-use crate::records::{CronEnvironment, RunDetails};
+use crate::records::RunDetails;
 use crate::schedule::Every;
 use crate::system::shell;
 
@@ -46,13 +46,12 @@ impl Suggester {
     /// will still be the right one when it is pasted.
     pub(crate) fn run_command(self, key: &Key, line: &RunLine<'_>) -> Option<String> {
         let RunLine { job, details, .. } = *line;
-        if sanitize(job) != job {
+        // Without the crontab's variables, the job might do the wrong thing and still succeed.
+        if details.cron.is_some() || sanitize(job) != job {
             return None;
         }
         // A fix comes with a new release, and this command would run the old one again.
-        let cron = details.cron.clone().unwrap_or_default();
-        let search_path = cron.path.as_deref().unwrap_or_default().replace(':', "/ ");
-        let places = [job, line.directory, &search_path];
+        let places = [job, line.directory];
         if places.into_iter().any(has_dated_release_path) {
             return None;
         }
@@ -67,14 +66,8 @@ impl Suggester {
             .collect::<Vec<_>>()
             .join(" ");
         let directory = shell_word(line.directory);
-        let check = check_of_variables(&cron)?;
-        let mut variables = String::new();
-        for (name, value) in [("PATH", &cron.path), ("TZ", &details.zone)] {
-            if let Some(value) = value {
-                variables += &format!("{name}={} ", shell_word(value));
-            }
-        }
-        let program = shell_word(cron.program.as_deref().unwrap_or("dblock"));
+        let zone = details.zone.as_deref().map(shell_word);
+        let zone = zone.map(|zone| format!("TZ={zone} ")).unwrap_or_default();
         let separator = if is_like_an_option(key) { '=' } else { ' ' };
         let key = shell_word(key.as_str());
 
@@ -85,29 +78,9 @@ impl Suggester {
         options += self.store_options;
 
         Some(format!(
-            "cd {directory} && {check}{variables}{program} run --key{separator}{key}{options} -- {job}"
+            "cd {directory} && {zone}dblock run --key{separator}{key}{options} -- {job}"
         ))
     }
-}
-
-/// Returns the step that stops a rerun, with a message, while a variable of its crontab is not
-/// exported. It starts sh, because fish has no `${NAME?}`. Returns `None` if no such step is practical.
-fn check_of_variables(cron: &CronEnvironment) -> Option<String> {
-    let names = &cron.names;
-    if names.is_empty() {
-        return Some(String::new());
-    }
-    if names.len() > CronEnvironment::NAMES_MAX || !names.iter().all(|name| is_shell_name(name)) {
-        return None;
-    }
-
-    let expansions: Vec<_> = names.iter().map(|name| format!("${{{name}?}}")).collect();
-    Some(format!("sh -c ': \"{}\"' && ", expansions.join(" ")))
-}
-
-fn is_shell_name(name: &str) -> bool {
-    name.starts_with(|c: char| !c.is_ascii_digit())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
 /// What a person needs to run a job by hand the way its crontab line does.
@@ -149,6 +122,11 @@ impl RunLine<'_> {
 /// [`Suggester::command_for_key`] for the store that this command uses.
 pub(crate) fn command_for_key(command: &str, key: &Key) -> String {
     Suggester::current().command_for_key(command, key)
+}
+
+/// Returns `dblock rerun KEY`, which takes its store from the crontab.
+pub(crate) fn rerun_command(key: &Key) -> String {
+    Suggester::default().command_for_key("rerun", key)
 }
 
 /// Returns a length of time as the value of an option.

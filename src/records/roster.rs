@@ -23,6 +23,8 @@ pub(crate) struct RosterEntry {
     pub machine: u16,
     pub version: [u8; 3],
     pub limits: RunLimits,
+    /// Whether `dblock rerun` finds the job in the host's crontabs, under this user.
+    pub can_rerun: bool,
     pub first_seen: StoreTime,
     /// The host's schedules for this job, including former ones.
     pub lines: Vec<SeenLine>,

@@ -20,38 +20,14 @@ pub(crate) struct RunDetails {
     /// The value of `TZ`, if the run's due time was in a zone that `--every` has no name for.
     #[serde(skip_serializing_if = "is_default")]
     pub zone: Option<String>,
-    /// What the crontab has added to the environment, if cron seems to have started the run.
+    /// Set if cron seems to have started the run. A command in a terminal would lack the crontab's variables.
     #[serde(skip_serializing_if = "is_default")]
-    pub cron: Option<CronEnvironment>,
+    pub cron: Option<StartedByCron>,
 }
 
-/// What a rerun by hand needs of the environment that cron gave to a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct CronEnvironment {
-    /// The value of `PATH`, unless it is cron's default.
-    #[serde(skip_serializing_if = "is_default")]
-    pub path: Option<String>,
-    /// The full path of dblock, if that `PATH` does not have it.
-    #[serde(skip_serializing_if = "is_default")]
-    pub program: Option<String>,
-    /// The names of the other variables. Their values may be secrets, and are never stored.
-    #[serde(skip_serializing_if = "is_default")]
-    pub names: Vec<String>,
-    /// The working directory of a run with a `path` or `names`. If it were in its own column,
-    /// earlier versions would suggest a rerun without them.
-    #[serde(skip_serializing_if = "is_default")]
-    pub directory: Option<String>,
-}
-
-impl CronEnvironment {
-    /// With more variables than this, no rerun is suggested.
-    pub(crate) const NAMES_MAX: usize = 8;
-
-    pub(crate) fn is_default(&self) -> bool {
-        self.path.is_none() && self.names.is_empty()
-    }
-}
+/// An object, because earlier versions have stored the names of the crontab's variables in it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct StartedByCron {}
 
 const AT_MOST_ONCE: &str = "--at-most-once";
 
@@ -102,14 +78,11 @@ mod tests {
             restart_of: Some("web-1".into()),
             options: vec!["--ttl".into(), "2m".into()],
             zone: Some("EST5".into()),
-            cron: Some(CronEnvironment {
-                path: Some("/bin".into()),
-                program: Some("/opt/dblock".into()),
-                names: vec!["STAGE".into()],
-                directory: Some("/srv".into()),
-            }),
+            cron: Some(StartedByCron {}),
         };
         assert_eq!(RunDetails::from_json(text), details);
-        assert_eq!(details.to_json().as_deref(), Some(text));
+
+        let (start, _) = text.split_once(r#""path""#).expect("the crontab's PATH");
+        assert_eq!(details.to_json(), Some(format!("{start}}}}}")));
     }
 }

@@ -14,6 +14,7 @@ use super::claim::probe::BlockerProbe;
 use super::claim::shortened_key::warn_if_shortened;
 use super::local::host;
 use crate::cli::{LockArgs, WakeArg};
+use crate::commands::rerun;
 use crate::config::{self, Settings};
 use crate::lease::acquire::{AcquireParams, Acquisition, Refusal, WaitLimit};
 use crate::lease::call::Call;
@@ -209,7 +210,8 @@ impl Claim {
             let mut sighting = None;
             if let Some(skip) = self.skip_to_record(refusal) {
                 events.send_call(Call::Skip(skip));
-                sighting = Call::note_host(&self.key, obtained.scheduled_start.as_ref());
+                let start = obtained.scheduled_start.as_ref();
+                sighting = Call::note_host(&self.key, start, rerun::finds_own_entry);
             }
             events.close_store_after(sighting);
         }

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use super::Claim;
 use crate::commands::listing::{RowFilter, read_overview};
+use crate::commands::rerun;
 use crate::commands::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
@@ -320,29 +321,26 @@ fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bo
         Some(_) => "if the job may run after its --wait deadline, which this overrides, ",
         None => "",
     };
-    match rerun_line(
-        key,
-        refused_start.start,
-        refused_start.details,
-        refused_start.command,
-    ) {
-        Some(line) if is_outage => format!(
+    match is_outage.then(|| rerun_step(key, refused_start)).flatten() {
+        Some(step) => format!(
             "; once this is fixed, check with '{status}' that no other host has run the job; then \
-             {deadline}switch to user {user}, export any variables that the job needs and run: {line}"
+             {deadline}switch to user {user}{step}"
         ),
-        _ => format!("; to see whether the job has run, use '{status}' on another host"),
+        None => format!("; to see whether the job has run, use '{status}' on another host"),
     }
 }
 
-/// Returns the command that repeats this run, unless it would be truncated or masked, or the job picks
+/// Returns how to repeat this run, unless its command would be truncated or masked, or the job picks
 /// its work by the clock.
-fn rerun_line(
-    key: &Key,
-    start: &ScheduledStart,
-    details: &RunDetails,
-    command: &[OsString],
-) -> Option<String> {
-    if start.may_overlap() || !config::is_command_recorded_unchanged(command) {
+fn rerun_step(key: &Key, refused_start: &RefusedStart<'_>) -> Option<String> {
+    let RefusedStart { start, command, .. } = *refused_start;
+    if start.may_overlap() {
+        return None;
+    }
+    if rerun::finds_own_entry(key) {
+        return Some(format!(" and run: {}", output::rerun_command(key)));
+    }
+    if !config::is_command_recorded_unchanged(command) {
         return None;
     }
 
@@ -350,11 +348,14 @@ fn rerun_line(
     let line = RunLine {
         job: &job,
         directory: &config::working_directory()?,
-        details,
+        details: refused_start.details,
         schedule: Some((start.every.clone(), start.policy.grace)),
         may_start_twice: false,
     };
-    Suggester::current().run_command(key, &line)
+    let line = Suggester::current().run_command(key, &line)?;
+    Some(format!(
+        ", export any variables that the job needs and run: {line}"
+    ))
 }
 
 /// Returns the key's diagnosis from `dblock status`. The extra connection is worthwhile only for a

@@ -10,6 +10,7 @@ use nix::libc::{O_NOFOLLOW, O_NONBLOCK};
 use nix::unistd::{User, geteuid};
 
 use crate::commands::crontab::input::Input;
+use crate::commands::crontab::machine::Account;
 use crate::commands::crontab::target::Target;
 
 /// The suffixes of the files in `/etc/cron.d` that cronie leaves out.
@@ -117,6 +118,14 @@ impl Cron {
                     && !IGNORED_BY_CRONIE.iter().any(|end| name.ends_with(end))
             }
         }
+    }
+}
+
+pub(super) fn account_of(user: &User) -> Account {
+    Account {
+        name: user.name.clone(),
+        home: user.dir.clone(),
+        user: Some(user.clone()),
     }
 }
 

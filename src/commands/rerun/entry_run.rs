@@ -16,13 +16,13 @@ use nix::sys::prctl::set_child_subreaper;
 use nix::unistd::Pid;
 
 use super::environment::variables_of;
-use super::report::ReportFile;
+use super::report::{LineEnd, ReportFile};
 use super::search::Found;
 use crate::commands::crontab::as_cron::enter_home;
 use crate::config::ConfigError;
 use crate::job::child;
 use crate::problem::problem;
-use crate::system::processes::{self, Ended, Fate};
+use crate::system::processes::{self, Fate};
 use crate::system::signals::{self, Relay, Sig};
 use crate::system::{clock, fork};
 
@@ -31,14 +31,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How much of the output is read at a time, and how much of its end is kept.
 const CHUNK_BYTES: usize = 64 << 10;
-
-/// How a line has ended.
-pub(super) struct LineEnd {
-    pub shell: Ended,
-    /// The signal that was passed on to it, if any.
-    pub signal: Option<Sig>,
-    pub last_output: String,
-}
 
 /// Runs the entry with further options for `dblock run`. Call it as the entry's user.
 pub(super) fn run_entry(

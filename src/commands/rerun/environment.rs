@@ -5,23 +5,13 @@ use std::fs;
 use std::os::unix::ffi::OsStringExt as _;
 
 use anyhow::Error;
-use nix::unistd::User;
 
-use super::crontabs::Cron;
+use super::crontabs::{Cron, account_of};
 use super::search::Found;
-use crate::commands::crontab::machine::Account;
 use crate::system::processes;
 
 /// Cron reads these through pam_env(8).
 const PAM_FILES: [&str; 2] = ["/etc/environment", "/etc/default/locale"];
-
-pub(super) fn account_of(user: &User) -> Account {
-    Account {
-        name: user.name.clone(),
-        home: user.dir.clone(),
-        user: Some(user.clone()),
-    }
-}
 
 /// Returns the whole environment of an entry. Of two values for one name, the later counts.
 pub(super) fn variables_of(found: &Found) -> Result<Vec<(String, OsString)>, Error> {

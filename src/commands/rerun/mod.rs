@@ -22,6 +22,7 @@ use self::entry_run::run_entry;
 pub(super) use self::report::RERUN_REPORT;
 use self::report::ReportFile;
 use self::search::Found;
+pub(super) use self::search::finds_own_entry;
 use super::crontab::as_cron::become_user;
 use super::session::Session;
 use crate::cli::{RerunArgs, TriggerArg};

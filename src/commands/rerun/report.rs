@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use nix::unistd::Pid;
 use serde::Deserialize;
 
-use super::entry_run::LineEnd;
 use crate::cli::RerunArgs;
 use crate::exit::{Exit, Status};
 use crate::lock::Key;
 use crate::output::text::sanitize;
 use crate::system::processes::Ended;
+use crate::system::signals::Sig;
 
 /// The name of the report. `dblock run` writes its pid to a file of this name, until it has a result.
 pub(in crate::commands) const RERUN_REPORT: &str = "dblock-rerun.json";
@@ -66,6 +66,14 @@ impl Drop for ReportFile {
     fn drop(&mut self) {
         fs::remove_dir_all(&self.directory).ok();
     }
+}
+
+/// How a line has ended.
+pub(super) struct LineEnd {
+    pub shell: Ended,
+    /// The signal that was passed on to it, if any.
+    pub signal: Option<Sig>,
+    pub last_output: String,
 }
 
 /// The last line of `dblock rerun`, and its exit status.

@@ -6,8 +6,7 @@ use std::rc::Rc;
 use anyhow::Error;
 use nix::unistd::{User, geteuid};
 
-use super::crontabs::{Cron, Crontab};
-use super::environment::account_of;
+use super::crontabs::{Cron, Crontab, account_of};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::commands::crontab::busybox::has_busybox;
 use crate::commands::crontab::machine::Machine;
@@ -92,6 +91,13 @@ pub(super) fn find(key: &Key) -> Result<Found, Missing> {
     }
 }
 
+/// Returns whether `dblock rerun` would run a job on this host, and as the user of this process.
+pub(in crate::commands) fn finds_own_entry(key: &Key) -> bool {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| false);
+    find(key).is_ok_and(|found| found.user.uid == geteuid())
+}
+
 /// Returns the entries, and the names of the crontabs that mention the key but cannot be read.
 fn entries_with_key(key: &Key) -> (Vec<Found>, Vec<String>) {
     let machine = Machine::new(&StoreArgs::default());
@@ -158,7 +164,7 @@ fn obstacle(found: &Found, key: &Key) -> Option<Problem> {
 }
 
 fn advice_on_sudo(key: &Key) -> String {
-    format!("run 'sudo {}'", output::command_for_key("rerun", key))
+    format!("run 'sudo {}'", output::rerun_command(key))
 }
 
 impl Missing {

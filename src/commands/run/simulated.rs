@@ -71,7 +71,11 @@ impl SimulatedRun {
             return Vec::new();
         };
         let mut calls = vec![Call::Skip(skip)];
-        calls.extend(Call::note_host(&claim.key, machine.scheduled_start()));
+        calls.extend(Call::note_host(
+            &claim.key,
+            machine.scheduled_start(),
+            |_| false,
+        ));
         calls
     }
 
@@ -158,7 +162,7 @@ impl SimulatedRun {
         let mut calls = Vec::new();
         calls.extend(has_context.then(|| Call::KeepContext(grant.clone(), self.context)));
         if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
-            calls.extend(Call::note_host(&grant.key, start));
+            calls.extend(Call::note_host(&grant.key, start, |_| false));
         }
         (result.exit, calls)
     }

@@ -22,7 +22,7 @@ use crate::lease::call::Call;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
 use crate::output::{self, Console};
-use crate::records::{Condition, JobIdentity, Origin, RunDetails};
+use crate::records::{Condition, JobIdentity, Origin, RunDetails, StartedByCron};
 use crate::schedule::{
     Every, HostOrder, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
 };
@@ -154,7 +154,7 @@ impl RunSpec {
             } else {
                 None
             },
-            cron: None,
+            cron: config::looks_like_cron().then_some(StartedByCron {}),
         };
         if start.is_some_and(|start| start.obeys_at_most_once() && !start.may_overlap()) {
             details.add_at_most_once();
@@ -247,10 +247,7 @@ impl RunSpec {
                 let refused_start = RefusedStart {
                     start,
                     remarks,
-                    details: &RunDetails {
-                        cron: config::cron_environment(self.epilogue.hidden),
-                        ..self.details(Some(start))
-                    },
+                    details: &self.details(Some(start)),
                     command: &self.command,
                 };
                 Refused::for_scheduled_start(refusal, &self.claim, &refused_start, session)
@@ -266,30 +263,13 @@ impl RunSpec {
 
     /// Returns the context to store with the run's history entry. Call this before the job reads its input.
     pub(super) fn context(&self, start: Option<&ScheduledStart>) -> RunContext {
+        let details = self.details(start);
         // Without a directory, no version suggests a command that repeats the run.
-        let directory = match &self.directory {
-            Some(directory) if self.can_rerun_without_options() => Some(directory.clone()),
-            _ => None,
-        };
-
-        let mut context = RunContext {
+        let is_repeatable = details.cron.is_none() && self.can_rerun_without_options();
+        RunContext {
             due: DueTimes::from_start(start).due,
-            directory,
-            details: self.details(start),
-        };
-        // Any other run stores its context only if it fails, and adds this then.
-        if start.is_some() {
-            self.add_cron_environment(&mut context);
-        }
-        context
-    }
-
-    pub(super) fn add_cron_environment(&self, context: &mut RunContext) {
-        context.details.cron = config::cron_environment(self.epilogue.hidden);
-        if let Some(cron) = &mut context.details.cron
-            && !cron.is_default()
-        {
-            cron.directory = context.directory.take();
+            directory: self.directory.clone().filter(|_| is_repeatable),
+            details,
         }
     }
 

@@ -173,7 +173,9 @@ fn expands_date(word: &ShellToken) -> bool {
 }
 
 /// Splits a command at its control operators.
-pub(in crate::crontab) fn simple_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
+pub(in crate::crontab) fn simple_commands(
+    tokens: &[ShellToken],
+) -> impl Iterator<Item = &[ShellToken]> {
     tokens
         .split(ShellToken::is_control)
         .filter(|command| !command.is_empty())

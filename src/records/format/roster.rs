@@ -11,7 +11,7 @@ use crate::records::roster::{
 };
 use crate::system::moment::StoreTime;
 
-/// The room that the entries leave for notices, in characters.
+/// The room that the entries leave for their marks and for notices, in characters.
 const ROOM_FOR_NOTICES: usize = 180;
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -23,6 +23,10 @@ struct StoredRoster {
     at: i64,
     every: Vec<String>,
     hosts: Vec<StoredEntry>,
+    /// One bit for each of the `hosts` that [can rerun](RosterEntry::can_rerun) the job. A version that
+    /// doesn't know this field drops it when it changes the list.
+    #[serde(skip_serializing_if = "is_default")]
+    rerun: u16,
     #[serde(skip_serializing_if = "is_default")]
     told: Vec<(u32, i64)>,
 }
@@ -66,6 +70,7 @@ impl Roster {
         };
 
         let mut entries = Vec::new();
+        let mut marks = stored.rerun;
         for (host, user, machine, version, tries, at_most_once, age, lines) in stored.hosts {
             entries.push(RosterEntry {
                 host,
@@ -76,9 +81,11 @@ impl Roster {
                     tries,
                     at_most_once: at_most_once != 0,
                 },
+                can_rerun: marks & 1 == 1,
                 first_seen: time(age),
                 lines: lines.into_iter().filter_map(line).collect(),
             });
+            marks >>= 1;
         }
 
         let notices = stored.told.iter().map(|&(id, age)| (id, time(age)));
@@ -118,11 +125,13 @@ impl Roster {
             ));
         }
 
+        let marks = self.entries.iter().map(|entry| u16::from(entry.can_rerun));
         StoredRoster {
             revision,
             at,
             every,
             hosts,
+            rerun: marks.rfold(0, |later, mark| later << 1 | mark),
             told: self.notices.iter().map(|&(id, at)| (id, age(at))).collect(),
         }
     }
@@ -134,12 +143,14 @@ impl Roster {
 
     /// Returns whether the entries are within their limits.
     pub(crate) fn fits(&self) -> bool {
-        let entries_only = Self {
-            entries: self.entries.clone(),
-            notices: Vec::new(),
+        // A host learns its mark only after it has asked whether it would fit.
+        let entries_only = StoredRoster {
+            rerun: 0,
+            told: Vec::new(),
+            ..self.to_stored(u64::MAX)
         };
-        self.entries.len() <= ROSTER_MAX
-            && entries_only.stored_chars() + ROOM_FOR_NOTICES <= ROW_CHARS
+        let chars = codec::encode(&entries_only).chars().count();
+        self.entries.len() <= ROSTER_MAX && chars + ROOM_FOR_NOTICES <= ROW_CHARS
     }
 
     /// Returns whether a newcomer may have been turned away.

@@ -810,6 +810,7 @@ fn roster_has_ages_in_minutes_and_a_shared_list_of_schedules() {
                 tries: 1,
                 at_most_once: false,
             },
+            can_rerun: false,
             first_seen: ago(2880),
             lines: vec![line("0 2 * * *", 2880, 1440), line("1h", 60, 0)],
         },
@@ -822,6 +823,7 @@ fn roster_has_ages_in_minutes_and_a_shared_list_of_schedules() {
                 tries: 0,
                 at_most_once: true,
             },
+            can_rerun: false,
             first_seen: ago(1440),
             lines: vec![line("0 2 * * *", 1440, 1440)],
         },
@@ -838,4 +840,10 @@ fn roster_has_ages_in_minutes_and_a_shared_list_of_schedules() {
     assert_eq!(Roster::read(&stored, 0), roster);
     roster.write(&mut written, 0, NOW);
     assert_stored(&written, record);
+
+    roster.entries[1].can_rerun = true;
+    let marked = text.replace(r#","told""#, r#","rerun":2,"told""#);
+    roster.write(&mut written, 0, NOW);
+    assert_stored(&written, row(59993, [&marked, "", "", ""]));
+    assert_eq!(Roster::read(&written, 0), roster);
 }

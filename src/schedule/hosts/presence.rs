@@ -51,6 +51,24 @@ impl Job {
         self.roster.is_full()
     }
 
+    /// Returns the best host for `dblock rerun`: one that still starts the job, and if possible one that
+    /// `is_preferred`. The marks of absent hosts do not count while others start the job in another way.
+    pub(crate) fn host_for_rerun(
+        &self,
+        is_preferred: impl Fn(&str) -> bool,
+    ) -> Option<&RosterEntry> {
+        let best = self.hosts().max_by_key(|entry| {
+            let is_present = !self.is_absent(entry);
+            (
+                is_present,
+                entry.can_rerun,
+                is_preferred(&entry.host),
+                entry.last_seen(),
+            )
+        });
+        best.filter(|entry| entry.can_rerun)
+    }
+
     /// Returns whether a host has stopped starting the job.
     pub(crate) fn is_absent(&self, entry: &RosterEntry) -> bool {
         self.has_host_missed(entry, ABSENT_AFTER_DUE_TIMES, self.now)

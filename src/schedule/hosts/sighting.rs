@@ -37,6 +37,11 @@ impl Sighting {
         Some(Self::new(key, start, start.admission.unrecorded_at?))
     }
 
+    /// Records whether `dblock rerun` finds the job on this host.
+    pub(crate) fn set_can_rerun(&mut self, can_rerun: bool) {
+        self.entry.can_rerun = can_rerun;
+    }
+
     fn new(key: &Key, start: &ScheduledStart, at: StoreTime) -> Self {
         let at = to_whole_minute(at);
         let identity = &start.identity;
@@ -51,6 +56,7 @@ impl Sighting {
                 tries: start.policy.tries.unwrap_or_default(),
                 at_most_once: start.policy.at_most_once,
             },
+            can_rerun: false,
             first_seen: at,
             lines: vec![SeenLine {
                 every: shortened(&name_of(&start.every), EVERY_MAX),

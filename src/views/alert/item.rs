@@ -49,7 +49,7 @@ pub(super) struct AlertItem {
     output: Option<String>,
     command: Option<String>,
     next_due: Option<String>,
-    /// `command` and `next_due` as the text shows them, with their labels.
+    /// `command`, the log file and `next_due` as the text shows them, with their labels.
     #[serde(skip)]
     facts: Vec<(&'static str, String)>,
     /// The diagnosis in full, if the item has one.
@@ -162,6 +162,9 @@ impl AlertItem {
         let mut facts = Vec::new();
         if let Some(command) = &alert.command {
             facts.push(("command", command.clone()));
+        }
+        if let Some(log) = &alert.log {
+            facts.push(("output", log.clone()));
         }
         if let Some(at) = alert.next_due {
             facts.push(("next due", format_time_with_zone(at, now)));

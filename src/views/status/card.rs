@@ -12,7 +12,6 @@ use crate::output::sentences::{
 };
 use crate::output::text::{format_duration, format_time_with_zone, sanitize};
 use crate::records::{Job, Mark, MarkKind};
-use crate::script::redirections::file_for_errors;
 use crate::system::moment::HostTime;
 use crate::views::endings::{outcome_label, reason_without_key, stop_remark};
 use crate::views::job_output::{LAST_LINES, last_lines};
@@ -403,19 +402,11 @@ impl Card {
             return;
         }
 
-        let host = &run.claimant.host;
-        match file_for_errors(&shown_command(&run.claimant.command)).as_deref() {
-            Some("/dev/null") => {
-                return self.add_field("output", "the job's command redirects it to /dev/null");
-            }
-            Some(file) => {
-                return self.add_field(
-                    "output",
-                    &format!("the job's command redirects it to {file} on {host}"),
-                );
-            }
-            None => self.add_field("output", &format!("{PLACES} on {host}")),
+        if let Some(log) = facts.log_of_failed_run() {
+            return self.add_field("output", &log);
         }
+        let host = &run.claimant.host;
+        self.add_field("output", &format!("{PLACES} on {host}"));
 
         let options = &facts.past.details.options;
         let keeps_output = options.iter().any(|option| option == "--keep-output");

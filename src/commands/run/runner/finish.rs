@@ -1,6 +1,7 @@
 //! What follows the job: its output, its last records, the mail, the report and the hooks.
 
 use super::Runner;
+use crate::commands::rerun;
 use crate::commands::run::epilogue::{Epilogue, Hook, HookCall};
 use crate::commands::run::mail::RunMail;
 use crate::commands::run::result::RunResult;
@@ -47,15 +48,12 @@ impl Runner<'_> {
         let result = job_result.with_output_loss(delivery.describe_loss());
 
         if start.is_some() || !result.succeeded || result.was_interrupted() {
-            if start.is_none() {
-                self.spec.add_cron_environment(&mut self.context);
-            }
             events.send_call(Call::KeepContext(grant.clone(), self.context));
         }
         // After a loss the store may be out of reach, and is not worth waiting for.
         let sighted_start =
             start.filter(|_| !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)));
-        let mut sighting = Call::note_host(&grant.key, sighted_start);
+        let mut sighting = Call::note_host(&grant.key, sighted_start, rerun::finds_own_entry);
         if self.spec.keep_output && !result.succeeded {
             delivery.store_last_lines(grant, console, events, &mut sighting);
         }
