@@ -149,7 +149,6 @@ mod commands {
     mod patterns;
     mod pauses;
     mod prefer;
-    mod rerun_variables;
     mod resolve;
     mod retention;
     mod retire;

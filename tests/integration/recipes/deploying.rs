@@ -318,38 +318,6 @@ fn slow_image_with_cron() {
 }
 
 #[test]
-fn slow_rerun_needs_the_variables_that_a_real_cron_has_passed_on() {
-    let Some(site) = Site::new() else { return };
-    site.configure();
-    let entry = |user: &str, key: &str| {
-        format!("* * * * * {user} dblock run --every '* * * * *' --key {key} -- /opt/report.sh\n")
-    };
-    let [debian, alpine] = &site.hosts[..] else {
-        panic!("two hosts are expected");
-    };
-    let variables = "PATH=/opt:/usr/bin\nAPP_ENV=production\n";
-    let crontab = entry("deploy", "plain") + variables + &entry("deploy", "debian");
-    debian.write("/etc/cron.d/app", &crontab);
-    debian.shell("root", "cron").run().code(0);
-    // BusyBox passes on its own variables, in place of the crontab's.
-    alpine.write("/etc/crontabs/deploy", &entry("", "alpine"));
-    let crond = "env -i PATH=/opt:/usr/bin APP_ENV=production busybox crond -c /etc/crontabs";
-    alpine.shell("root", crond).run().code(0);
-
-    let with_variables = r#" && sh -c ': "${APP_ENV?}"' && PATH=/opt:/usr/bin dblock run "#;
-    for (key, start) in [
-        ("plain", "cd /home/deploy && dblock run "),
-        ("debian", with_variables),
-        ("alpine", with_variables),
-    ] {
-        wait::within(LIMIT, "a suggested rerun", || {
-            let card = site.store.dblock().args(["status", key]).run();
-            wait::check(card.text().contains(start), card.text().to_owned())
-        });
-    }
-}
-
-#[test]
 fn slow_alpine_image() {
     let Some(site) = Site::new() else { return };
     let image = site.recipe("An image with cron");

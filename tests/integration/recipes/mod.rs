@@ -41,6 +41,11 @@ const PAGE: &str = include_str!("../../../docs/recipes.md");
 const SETUP: &str = include_str!("../../../docs/setup.md");
 const CONVERTING: &str = include_str!("../../../docs/converting.md");
 
+/// In a mount namespace, gives root a crontab at `$SPOOL` that passes on the variables of the test.
+const OWN_SPOOL: &str = "mount -t tmpfs none /var/spool && mkdir -p /var/spool/cron/crontabs && \
+    export SPOOL=/var/spool/cron/crontabs/root && install -m 600 /dev/null $SPOOL && \
+    env | grep -E \"^(HOME|PATH|TZ|CALLS|LD_PRELOAD|FAKETIME[A-Z_]*)=\" >$SPOOL";
+
 /// Returns the blocks of code in a text, each with its language.
 fn blocks(text: &str) -> Vec<(&str, &str)> {
     let blocks = text.split("\n```").skip(1).step_by(2);

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use super::{Host, configuration_in, standard_entry};
+use super::{Host, OWN_SPOOL, configuration_in, standard_entry};
 use crate::support::dblock::Dblock;
 use crate::support::faketime::FalseClock;
 use crate::support::host_names::on_host;
@@ -24,29 +24,26 @@ impl Morning {
         host.program("report.sh", failure);
         let settings = format!("url = '{}'", host.store.url());
         fs::write(configuration_in(&host.store.file("")), settings).expect("a file");
+        host.program("sudo", "#!/bin/sh\nexec \"$@\"");
+        let entry = format!("0 2 * * * {}\n", standard_entry());
+        fs::write(host.programs.join("entries"), entry).expect("a file");
         let clock = FalseClock::new();
         let morning = Self { host, clock };
         for key in ["backup", "digest", "invoices"] {
             morning.clock.set_to(NIGHT);
             let entry = standard_entry().replace("report", key);
-            morning.under_cron("web-1", &entry).run().code(0);
+            morning.on("web-1", &entry).run().code(0);
         }
         morning.clock.set_to(NIGHT);
-        morning.under_cron("web-2", &standard_entry()).run().code(3);
+        morning.on("web-2", &standard_entry()).run().code(3);
         morning
     }
 
-    /// Returns an entry of a crontab that sets no variables. Those of the test seem to come from PAM.
-    fn under_cron(&self, name: &str, entry: &str) -> Dblock {
-        let script = r#"env >/opt/environment; mount --bind /opt/environment /etc/environment
-            program=$(command -v dblock); dblock() { "$program" "$@"; }
-            PATH=/usr/bin:/bin; unset COMMAND; eval "$ENTRY""#;
-        self.on(name, script).env("ENTRY", entry)
-    }
-
-    /// Returns a command on a host that has the programs in /opt.
+    /// Returns a command on a host that has the programs in /opt, and the report in root's crontab.
     pub(super) fn on(&self, name: &str, command: &str) -> Dblock {
-        let inside = "mount --bind . /opt; cd /srv; eval \"$COMMAND\"";
+        let inside = format!(
+            "mount --bind . /opt; {OWN_SPOOL}; cat entries >>$SPOOL; cd /srv; eval \"$COMMAND\""
+        );
         let script = format!("exec {} unshare --mount sh -c '{inside}'", on_host(name));
         let call = self.host.call(&script).env("COMMAND", command);
         let call = call.env("HOME", self.host.store.file("")).env("TZ", "UTC");

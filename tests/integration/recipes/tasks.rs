@@ -52,18 +52,18 @@ fn each_answer_shows_what_its_command_prints() {
 }
 
 #[test]
-fn a_failed_job_runs_again_once_by_its_suggested_command_and_then_by_hand() {
+fn a_failed_job_runs_again_once_by_rerun_and_then_only_by_force() {
     if !may_name_hosts() {
         return;
     }
 
     let morning = Morning::after_a_failure();
     morning.host.program("report.sh", "");
-    let [suggested, by_hand] = recipe_in(PAGE, "Run it again")[..] else {
+    let [suggested, forced] = recipe_in(PAGE, "Run it again")[..] else {
         panic!("two commands are expected");
     };
-    assert!(recipe_in(PAGE, "Why did it")[0].contains(&suggested[2..]));
-    for (command, runs) in [(suggested, 2), (suggested, 2), (by_hand, 3)] {
+    assert!(recipe_in(PAGE, "Why did it")[0].contains(&suggested["$ sudo ".len()..]));
+    for (command, runs) in [(suggested, 2), (suggested, 2), (forced, 3)] {
         morning.in_terminal(&command[2..]).run().code(0);
         assert_eq!(morning.host.calls().matches("report.sh").count(), runs);
     }

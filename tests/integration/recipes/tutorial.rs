@@ -3,14 +3,15 @@
 use std::fs;
 
 use super::screen::{is_like, session};
-use super::{HOUR, Host};
+use super::{HOUR, Host, OWN_SPOOL};
+use crate::support::host_names::may_name_hosts;
 use crate::support::pty::{BASH, Terminal};
 use crate::support::wait;
 
 const PAGE: &str = include_str!("../../../docs/tutorial.md");
 
-/// What the page has for the reader's user, host, folder and time zone.
-const PLACEHOLDERS: [&str; 4] = ["deploy", "laptop", "UTC", "CRON_TZ="];
+/// What the page has for the reader's user, host, folders and time zone.
+const PLACEHOLDERS: [&str; 4] = ["deploy", "laptop", "UTC", "/usr/bin/dblock"];
 
 struct Window {
     terminal: Terminal,
@@ -20,16 +21,20 @@ struct Window {
 
 impl Window {
     fn open(host: &Host) -> Self {
-        let mut terminal = Terminal::with(&host.store, BASH);
+        let mut terminal = Terminal::with(
+            &host.store,
+            &format!("unshare --map-root-user --mount {BASH}"),
+        );
         // A long host name must not cost a table one of its columns.
         terminal.resize(200);
         let (home, programs) = (host.store.file(""), host.programs.display());
         // About noon, so that no key becomes due again.
         let zone = format!("Etc/GMT{:+}", *HOUR - 12);
         terminal.line(&format!(
-            "export HOME='{}' PATH='{programs}':$PATH TZ={zone} TERM=dumb CALLS=$PWD/calls",
+            "export HOME='{}' PATH='{programs}':$PATH TZ={zone} TERM=dumb",
             home.display()
         ));
+        terminal.line(OWN_SPOOL);
         terminal.line("stty -echo; PS1= PS2=; echo ready$((6 * 7))");
         terminal.expect("ready42");
         let page = String::new();
@@ -60,18 +65,6 @@ impl Window {
             fs::remove_file(&sign).map_err(|_| self.terminal.facts())
         });
     }
-
-    /// The page asks the reader to copy the suggested command from the screen.
-    fn type_command(&mut self, command: &str) {
-        if !command.starts_with("cd /home/deploy") {
-            return self.terminal.line(command);
-        }
-        let screen = self.screen();
-        let (_, suggested) = screen.rsplit_once("do now ").expect(&screen);
-        let suggested = suggested.lines().next().expect("a command");
-        assert!(is_like(suggested, command, &PLACEHOLDERS), "{suggested}");
-        self.terminal.line(suggested);
-    }
 }
 
 /// Returns the terminals that a text names last.
@@ -87,7 +80,13 @@ fn windows_named_in(text: &str) -> Option<&'static [usize]> {
 
 #[test]
 fn the_tutorial_shows_what_happens() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let host = Host::new(&[]);
+    let crontab = "case $1 in -l) cat $SPOOL ;; -) cat >new && install -m 600 new $SPOOL ;; esac";
+    host.program("crontab", &format!("#!/bin/sh\n{crontab}"));
     // The job's 30 seconds are over when the page says so.
     let alarm = host.store.file("alarm");
     let sleep = format!(
@@ -109,12 +108,12 @@ fn the_tutorial_shows_what_happens() {
         };
         for &window in current {
             let window = &mut windows[window];
-            commands.iter().for_each(|it| window.type_command(it));
-            match output.strip_suffix("report: done\n") {
-                Some(before_the_end) => {
+            commands.iter().for_each(|it| window.terminal.line(it));
+            match output.find("report: done\n").map(|at| output.split_at(at)) {
+                Some((before_the_end, end)) => {
                     window.expect(before_the_end);
                     fs::write(&alarm, "").expect("a file");
-                    window.expect("report: done\n");
+                    window.expect(end);
                 }
                 None if output.is_empty() => {}
                 None => window.expect(&output),

@@ -2,6 +2,7 @@
 
 mod busybox;
 mod debian;
+mod rerun;
 mod starts;
 
 use std::fs;

@@ -1,0 +1,92 @@
+//! `status` and `alert` advise `dblock rerun` for the jobs that it finds, and only for those.
+
+use super::super::Site;
+
+impl Site {
+    /// Returns a key's card, on one line.
+    fn card(&self, key: &str) -> String {
+        let status = self.run(&format!("dblock status {key}"));
+        Vec::from_iter(status.text().split_whitespace()).join(" ")
+    }
+
+    #[track_caller]
+    fn assert_advice(&self, key: &str, advice: &str) {
+        let card = self.card(key);
+        assert!(card.contains(advice), "{card}");
+    }
+}
+
+#[test]
+fn the_advice_names_the_host_the_user_and_the_option_that_is_needed() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    let entries = [
+        "RUN --key k -- job k",
+        "RUN --key once --at-most-once -- job once",
+    ];
+    site.install(
+        "deploy",
+        &entries.map(|it| format!("DAILY {it}\n")).concat(),
+    );
+    site.run_as("deploy", &entries.join("; ")).code(3);
+
+    site.assert_advice(
+        "k",
+        "do now dblock rerun k as deploy on web-1, once the cause is fixed dismiss",
+    );
+    site.assert_advice(
+        "once",
+        "if safe dblock rerun once --despite-at-most-once as deploy on web-1",
+    );
+    let alert = site.run("dblock alert");
+    assert!(
+        alert.text().contains("dblock rerun k\n"),
+        "{}",
+        alert.text()
+    );
+
+    // A repetition of a success has failed, so a plain rerun would do nothing.
+    site.run(": >fixed; dblock rerun k; rm fixed; dblock rerun k --force")
+        .code(3);
+    site.assert_advice("k", "do now dblock rerun k --force as deploy");
+}
+
+#[test]
+fn a_job_without_an_entry_gets_the_long_command_unless_cron_may_have_started_it() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.host.write(
+        "/opt/wrapper",
+        &super::spelled_out("#!/bin/sh\nRUN --key wrapped -- job\n"),
+    );
+    site.install("deploy", "DAILY /opt/wrapper\n");
+    site.run_as(
+        "deploy",
+        "env -i STAGE=production /opt/wrapper
+         env -i STAGE=production dblock run --key plain -- job
+         INVOCATION_ID=7 RUN --key unit -- job",
+    )
+    .code(3);
+
+    site.assert_advice(
+        "wrapped",
+        "do now run its crontab line with --trigger manual",
+    );
+    site.assert_advice("plain", "with 'dblock rerun plain' if it is in a crontab");
+    site.assert_advice("unit", "do now cd /home/deploy && dblock run --key unit");
+    site.run("grep -a -e STAGE -e production locks*").code(1);
+}
+
+#[test]
+fn an_alert_names_the_log_file_of_a_failed_job() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.run_as("deploy", "RUN --key k -- sh -c 'job >>/tmp/job.log 2>&1'")
+        .code(3);
+    let alert = site.run("dblock alert");
+    let words = "output    the job's command redirects it to /tmp/job.log on web-1";
+    assert!(alert.text().contains(words), "{}", alert.text());
+}

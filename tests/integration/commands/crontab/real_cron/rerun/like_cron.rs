@@ -1,0 +1,110 @@
+//! A job cannot tell `dblock rerun` from Debian's cron.
+
+use super::super::{LIMIT, Site};
+use crate::support::wait;
+
+/// Writes all that it can see to a file with the name of its key. `_` and `PWD` come from the shells.
+const PROBE: &str = r#"#!/bin/sh
+{
+    id; pwd; umask; tty </dev/tty
+    printf '<%s>\n' "$@"
+    env | grep -Ev '^(DBLOCK_(DUE|PREVIOUS|TOKEN|OWNER|LEASE|HELD|FENC)|XDG_|DBUS_)' | sort
+    echo input; cat
+} >/tmp/$DBLOCK_KEY 2>&1
+mv /tmp/$DBLOCK_KEY /run/shared/seen/
+"#;
+
+/// Each is a variable for the lines from there on, or a command. `LOCK` stands for `dblock run` and a key.
+const USER_CRONTAB: &[&str] = &[
+    "LOCK -- probe",
+    r#"LOCK -- probe 'two  words' "$HOME" ~ \$PATH *.none"#,
+    "cd /tmp && LOCK -- probe",
+    r"LOCK -- probe 50\% $(date +\%Y)",
+    "LOCK -- probe %first%second",
+    r"LOCK -- probe %a\%b\c%",
+    r"LOCK -- probe 'a\\b' 'c\d' e\\\\f",
+    "LOCK -- probe >/dev/null 2>&1 || true",
+    "flock -n job.lock LOCK -- probe # a remark",
+    "umask 027; ONLY=here nice -n 5 LOCK -- probe",
+    "echo piped | LOCK -- probe",
+    "STAGE = production ",
+    "QUOTED=' a b '",
+    "DOUBLE=\"c # d\"",
+    "UNEXPANDED=$HOME/x:~",
+    "EMPTY=\"\"",
+    "LOCK -- probe \"$STAGE\"",
+    "STAGE=other",
+    "PATH=/opt:/usr/bin:/bin",
+    "LOGNAME=somebody",
+    "FROM_PAM=crontab",
+    "LOCK -- sh -c 'probe \"$0\" </dev/null' zero",
+    "SHELL=/bin/bash",
+    "HOME=/srv",
+    "LOCK -- probe {a,b} &>/dev/null",
+    "LOCK --on-failure true -- probe <<<here",
+    "( . /opt/settings; exec LOCK -- probe ) &",
+];
+
+const SYSTEM_CRONTAB: &[&str] = &[
+    "root LOCK -- probe",
+    "deploy LOCK -- probe",
+    "MAILTO=ops",
+    "LANG=C",
+    "alice\tcd / && LOCK -- probe größer",
+    "root runuser -u deploy -- LOCK -- probe",
+];
+
+/// Returns a crontab whose entries start in each minute, and adds their keys to `keys`.
+fn crontab(lines: &[&str], keys: &mut Vec<String>) -> String {
+    let mut text = String::new();
+    for line in lines {
+        if line.contains("LOCK") {
+            let key = format!("form-{}", keys.len());
+            let lock = format!("dblock run --every 1d --key {key}");
+            text += &format!("* * * * * {}\n", line.replace("LOCK", &lock));
+            keys.push(key);
+        } else {
+            text += &format!("{line}\n");
+        }
+    }
+    text
+}
+
+#[test]
+fn slow_twenty_forms_of_entry_get_the_same_user_arguments_directory_variables_and_input() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.host.write("/usr/bin/probe", PROBE);
+    site.host.write("/opt/settings", "export SOURCED=yes\n");
+    let pam = "FROM_PAM=environment\nexport PROXY=\"a b\" # remark\nPATH=/usr/sbin:/usr/bin:/bin\n";
+    site.host.write("/etc/environment", pam);
+    site.host.write("/etc/default/locale", "LANG=C.UTF-8\n");
+
+    let mut keys = Vec::new();
+    site.install("deploy", &crontab(USER_CRONTAB, &mut keys));
+    site.install_file("/etc/cron.d/app", &crontab(SYSTEM_CRONTAB, &mut keys));
+    assert_eq!(keys.len(), 20);
+
+    site.run("mkdir -m 777 seen && cron").code(0);
+    for key in &keys {
+        site.await_text(&format!("seen/{key}"), "input");
+    }
+    wait::within(LIMIT, "all runs to end", || {
+        let status = site.run("dblock status --json");
+        wait::check(
+            !status.text().contains("\"held\""),
+            status.text().to_owned(),
+        )
+    });
+
+    for key in &keys {
+        let file = format!("seen/{key}");
+        let under_cron = site.read(&file);
+        let rerun = format!(
+            "rm {file}; umask 077; MINE=x script -qec 'dblock rerun {key} --force' /dev/null"
+        );
+        let screen = site.run(&rerun).code(0);
+        assert_eq!(site.read(&file), under_cron, "{}", screen.text());
+    }
+}
