@@ -263,7 +263,8 @@ fn option_summary(option: &Arg) -> String {
         return text;
     }
 
-    let values = option.get_possible_values();
+    let mut values = option.get_possible_values();
+    values.retain(|value| !value.is_hide_set());
     if !values.is_empty() {
         let names: Vec<_> = values.iter().map(|value| value.get_name()).collect();
         text += &format!(" [{}]", names.join(", "));

@@ -49,7 +49,7 @@ pub(crate) use read::scheduled::{
     ExpectedJob, abandoned_keys, expected_jobs, notes_on_undeclarable_jobs,
 };
 pub(crate) use read::table::{NameLookup, Table};
-pub(crate) use rerun::{KeyedEntry, entries_with_key};
+pub(crate) use rerun::{KeyedEntry, entries_with_key, without_unreadable_lines};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::keys::lines_with_generated_key;
 pub(crate) use write::remedies::Placement;

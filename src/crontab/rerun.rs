@@ -9,14 +9,19 @@ use super::read::expansion::expanded_arguments;
 use super::read::job_line::JobLine;
 use super::read::launch::Launch;
 use super::read::locked::{LockedCommand, calls_of_dblock};
-use super::read::table::Table;
+use super::read::table::{NameLookup, Table};
+use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::lock::Key;
+use crate::script::skips::find_skip_hazards;
 use crate::script::steps::is_among;
 use crate::system::shell::quote;
 
 /// Behind these programs, dblock runs as another user or with other files, and cannot write a report for its caller.
 const CHANGE_USER_OR_HOST: &str = "chpst chroot doas docker gosu kubectl nsenter podman runuser \
     setpriv ssh su su-exec sudo systemd-run";
+
+/// If one of these begins dblock's command, a missing report shows that dblock was not reached.
+const KEEP_USER_AND_FILES: &str = "chronic dblock env exec flock ionice nice nohup timeout";
 
 /// An entry that starts `dblock run` with a certain key.
 #[derive(Clone, Debug)]
@@ -34,9 +39,37 @@ pub(crate) struct KeyedEntry {
     pub has_note: bool,
     /// Whether a further `--report` would reach dblock's caller.
     pub can_report: bool,
+    /// Whether a program that might do the same is in front of dblock.
+    pub has_unknown_launcher: bool,
+    /// The options for the store, if they are known, and if the line would empty a file or feed a program
+    /// with nothing when dblock skips the job.
+    pub store_if_skip_does_harm: Option<StoreArgs>,
     /// The rest of the line up to the word `run`, and after it.
     around_options: [String; 2],
     variables_digest: u64,
+}
+
+/// Returns a crontab without the comments and the commands that dblock cannot read. Cron doesn't mind those,
+/// and runs the other entries. Each line keeps its number.
+pub(crate) fn without_unreadable_lines(
+    text: &str,
+    format: Format,
+    host: &dyn NameLookup,
+) -> String {
+    let is_harmless = |line: &str| {
+        let start = line.trim_start_matches([' ', '\t']);
+        let is_job = start.starts_with(|c: char| c.is_ascii_digit() || "*@".contains(c));
+        start.starts_with('#') || (is_job && Table::read(line, Some(format), host).is_err())
+    };
+    text.split_inclusive('\n')
+        .map(|line| {
+            if line.ends_with('\n') && is_harmless(line) {
+                "\n"
+            } else {
+                line
+            }
+        })
+        .collect()
 }
 
 /// Returns the entries of a crontab that have a key.
@@ -45,7 +78,7 @@ pub(crate) fn entries_with_key(table: &Table<'_>, key: &Key) -> Vec<KeyedEntry> 
         .jobs
         .iter()
         .filter(|job| key_of(job).as_ref() == Some(key))
-        .filter_map(KeyedEntry::from_job)
+        .filter_map(|job| KeyedEntry::from_job(job, key))
         .collect()
 }
 
@@ -64,7 +97,7 @@ fn key_of(job: &JobLine<'_>) -> Option<Key> {
 }
 
 impl KeyedEntry {
-    fn from_job(written: &JobLine<'_>) -> Option<Self> {
+    fn from_job(written: &JobLine<'_>, key: &Key) -> Option<Self> {
         let command = without_date_test(written, without_random_delay(written));
         let job = written.with_command(&command)?;
         let locked = LockedCommand::parse(&job)?;
@@ -81,6 +114,14 @@ impl KeyedEntry {
         let is_out_of_reach = launchers
             .iter()
             .any(|word| is_among(CHANGE_USER_OR_HOST, word.file_name()));
+        let first = launchers.iter().find(|word| !word.text.contains('='))?;
+        let has_unknown_launcher = !is_among(KEEP_USER_AND_FILES, first.file_name());
+
+        let (script, _) = split_at_percent(&command);
+        let hazards = find_skip_hazards(&["sh", "-c", &script], key.as_str());
+        let launch = Launch::from_locked(&job, &locked)
+            .filter(|_| hazards.is_some_and(|it| it.output.is_some()));
+
         let job_span = locked.command.first()?.span.start..locked.command.last()?.span.end;
         let variables = Launch::from_store_options(written, &[])?.variables();
 
@@ -97,6 +138,8 @@ impl KeyedEntry {
             tests_date_under_lock: has_date_test(&command[job_span]),
             has_note: locked.option("note").is_some(),
             can_report: locked.option("report").is_none() && !is_out_of_reach,
+            has_unknown_launcher,
+            store_if_skip_does_harm: launch.map(|launch| launch.store),
             around_options: [command[..after_run].to_owned(), rest],
             variables_digest: job.variables.digest(),
         })
@@ -180,8 +223,6 @@ fn unescape_up_to_percent(letters: &mut std::str::Chars<'_>, protected: &[char])
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::CrontabFormat as Format;
-    use crate::crontab::NameLookup;
 
     struct NoNames;
 

@@ -233,11 +233,12 @@ impl<'a> Rerun<'a> {
         let entry = job.host_for_rerun(|host| is_same(host) != self.needs_another_host)?;
         let mut command = output::rerun_command(facts.key);
 
-        // The run that has failed was itself a repetition of a success.
+        // The run that has failed was itself a repetition of a success. With an interval, that is never certain.
         let first_open = job.first_open_due_time();
         let is_for_open_due_time =
             (facts.past.due).is_some_and(|due| due.taken_as_store_time() >= first_open);
-        if first_open > job.now && !is_for_open_due_time && !facts.uses_at_most_once() {
+        let is_done = first_open > job.now && job.times.calendar.is_some() && !is_for_open_due_time;
+        if is_done && !facts.uses_at_most_once() {
             command += " --force";
         }
         Some((command, self.place(&entry.user, &entry.host)))

@@ -89,6 +89,22 @@ impl Job {
         Some(SkipReason::Started { host })
     }
 
+    /// No lock keeps `dblock rerun` from joining a run for the same due time, which may yet succeed.
+    pub(in crate::schedule) fn skip_rerun_beside_its_run(
+        &self,
+        start: &ScheduledStart,
+        holders: &[Holder],
+    ) -> Option<SkipReason> {
+        start.trigger.rerun().filter(|_| start.may_overlap())?;
+        self.host_of_run_not_to_repeat(start)?;
+        let token = self.last_run()?.token;
+        let is_running = |row: &Holder| row.is_running() && row.grant.token == token;
+        holders
+            .iter()
+            .any(is_running)
+            .then_some(SkipReason::Running)
+    }
+
     /// Returns whether the result of an overlapping run would reach the schedule out of order: this run
     /// or a later one has a result there. Or an outage has held up a success until the next due time, and
     /// it would cover that one too.

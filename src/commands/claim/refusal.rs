@@ -69,7 +69,7 @@ impl From<StoreError> for Refused {
 }
 
 impl Refused {
-    fn error(exit: impl Into<Exit>, reason: impl Into<Problem>) -> Self {
+    pub(in crate::commands) fn error(exit: impl Into<Exit>, reason: impl Into<Problem>) -> Self {
         Self {
             kind: RefusalKind::Error,
             exit: exit.into(),

@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::machine::{Account, Machine};
+use crate::cli::StoreArgs;
 use crate::commands::session::Session;
 use crate::commands::shared::exits::problem_of;
 use crate::config::{ConfigError, Sources};
@@ -68,11 +69,22 @@ pub(super) fn run_as_cron<T: Serialize + DeserializeOwned>(
     task: impl FnOnce(&mut Session) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let variables = account.variables(machine.variables_of(launch));
+    run_with_variables(&launch.store, account, &variables, console, task)
+}
+
+/// Like [`run_as_cron`], for a line whose whole environment is known.
+pub(in crate::commands) fn run_with_variables<T: Serialize + DeserializeOwned>(
+    store: &StoreArgs,
+    account: &Account,
+    variables: &[(&str, OsString)],
+    console: Console,
+    task: impl FnOnce(&mut Session) -> Result<T, Error>,
+) -> Result<T, Error> {
     let (reader, writer) = io::pipe()?;
     let (child, mut reader) = fork::spawn(c"dblock", reader, move |mask| {
         mask.thread_set_mask()?;
-        let result = imitate_cron(account, &variables).and_then(|()| {
-            let mut session = Session::from_store_args(None, Sources::new(&launch.store));
+        let result = imitate_cron(account, variables).and_then(|()| {
+            let mut session = Session::from_store_args(None, Sources::new(store));
             session.console = console;
             task(&mut session)
         });

@@ -22,7 +22,7 @@ use crate::commands::crontab::as_cron::enter_home;
 use crate::config::ConfigError;
 use crate::job::child;
 use crate::problem::problem;
-use crate::system::processes::{self, Fate};
+use crate::system::processes::{self, Entry, Fate};
 use crate::system::signals::{self, Relay, Sig};
 use crate::system::{clock, fork};
 
@@ -52,7 +52,9 @@ pub(super) fn run_entry(
 
         for sig in relay.pending().into_iter().filter(|sig| sig.asks_to_stop()) {
             signal = Some(sig);
-            forward(sig, shell, report);
+            // A shell starts a command that ends with `&` with SIGINT ignored.
+            let is_in_background = shell_end.is_some() && sig == Sig::Int;
+            forward(if is_in_background { Sig::Term } else { sig }, shell);
         }
 
         while let Some(child) = processes::dead_child() {
@@ -62,7 +64,12 @@ pub(super) fn run_entry(
             }
         }
         // Without a report, only the end of all processes shows that a job which was told to stop has done so.
-        let awaits_dblock = report.map_or(signal.is_some(), |report| !report.is_complete());
+        let awaits_dblock = match report {
+            Some(report) if !report.is_complete() => true,
+            // The failure hook comes after the report.
+            Some(_) => signal.is_some() && processes::descendants(&[]).iter().any(is_dblock),
+            None => signal.is_some(),
+        };
         if let Some(ended) = shell_end
             && !(awaits_dblock && processes::has_living_child(None))
         {
@@ -109,15 +116,24 @@ fn start(found: &Found, options: &[String]) -> Result<(Pid, Output), Error> {
     Ok((pid, output))
 }
 
-/// Sends a signal to the shell's process group, and to dblock, which passes it on to the job.
-fn forward(sig: Sig, shell: Pid, report: Option<&ReportFile>) {
-    let dblock = report.and_then(ReportFile::pid_of_dblock);
-    for process in processes::descendants(&[]) {
-        // A launcher such as timeout(1) puts dblock into another group.
-        if process.group == shell || Some(process.pid) == dblock {
+/// Sends a signal to the line and to dblock, but not to the job: dblock passes it on.
+fn forward(sig: Sig, shell: Pid) {
+    // This also reaches a process that the shell is just starting.
+    signals::send(Pid::from_raw(-shell.as_raw()), sig.number()).ok();
+
+    let all = processes::descendants(&[]);
+    let dblocks: Vec<_> = all.iter().filter(|it| is_dblock(it)).collect();
+    let others = processes::descendants(&Vec::from_iter(dblocks.iter().map(|it| it.pid)));
+    // A launcher such as timeout(1) starts another group. The first dblock is the line's, and not the job's.
+    for process in others.iter().chain(dblocks.first().copied()) {
+        if process.group != shell {
             signals::send(process.pid, sig.number()).ok();
         }
     }
+}
+
+fn is_dblock(process: &Entry) -> bool {
+    process.has_name(c"dblock")
 }
 
 /// What the line prints on either stream.

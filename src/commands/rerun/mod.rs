@@ -5,12 +5,14 @@
 //! | `crontabs.rs` | the crontabs that cron obeys, as far as the caller may read them |
 //! | `search.rs` | the one entry with the key, or why there is none |
 //! | `environment.rs` | the variables that cron would give to it |
+//! | `forecast.rs` | keeping a line from doing harm around a job that would not start |
 //! | `entry_run.rs` | starting it, and passing on its output and the caller's signals |
 //! | `report.rs` | what has become of the job |
 
 mod crontabs;
 mod entry_run;
 mod environment;
+mod forecast;
 mod report;
 mod search;
 
@@ -51,6 +53,11 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
         become_user(&found.user)?;
     }
 
+    if let Some(result) = forecast::result_without_a_run(&found, key, args) {
+        console.warn(&result.message);
+        return Ok(result.exit);
+    }
+
     let mut report = None;
     if found.entry.can_report {
         report = Some(ReportFile::create().context("cannot create a directory for the report")?);
@@ -58,7 +65,7 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
     let options = added_options(&found, args, &person, report.as_ref());
     let end = run_entry(&found, &options, report.as_ref())?;
 
-    let result = report::judge(key, args, &end, report.as_ref());
+    let result = report::judge(key, args, &found.entry, &end, report.as_ref());
     console.warn(&result.message);
     Ok(result.exit)
 }

@@ -5,17 +5,17 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use nix::unistd::Pid;
 use serde::Deserialize;
 
 use crate::cli::RerunArgs;
+use crate::crontab::KeyedEntry;
 use crate::exit::{Exit, Status};
 use crate::lock::Key;
 use crate::output::text::sanitize;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
-/// The name of the report. `dblock run` writes its pid to a file of this name, until it has a result.
+/// The name of the report. `dblock run` creates a file of this name before it asks for the lock.
 pub(in crate::commands) const RERUN_REPORT: &str = "dblock-rerun.json";
 
 /// The place for `--report`, in a directory that only the entry's user can enter.
@@ -46,11 +46,6 @@ impl ReportFile {
 
     pub(super) fn path(&self) -> PathBuf {
         self.directory.join(RERUN_REPORT)
-    }
-
-    pub(super) fn pid_of_dblock(&self) -> Option<Pid> {
-        let text = fs::read_to_string(self.path()).ok()?;
-        text.parse().ok().map(Pid::from_raw)
     }
 
     pub(super) fn is_complete(&self) -> bool {
@@ -85,6 +80,7 @@ pub(super) struct RerunResult {
 pub(super) fn judge(
     key: &Key,
     args: &RerunArgs,
+    entry: &KeyedEntry,
     end: &LineEnd,
     file: Option<&ReportFile>,
 ) -> RerunResult {
@@ -102,6 +98,14 @@ pub(super) fn judge(
                 "dblock ended without a result for \"{key}\" ({shell}), so the job may have run"
             ),
             never_zero(exit_like(shell), Status::Internal),
+        ),
+        // The job may have emptied /tmp, or a launcher may have put dblock out of the directory's reach.
+        (Some(file), None) if entry.has_unknown_launcher || !file.directory.exists() => (
+            format!(
+                "the entry of \"{key}\" has ended ({shell}) without a result from dblock, so the job may \
+                 or may not have run"
+            ),
+            never_zero(exit_like(shell), Status::Busy),
         ),
         (Some(_), None) => (
             format!(
@@ -139,7 +143,7 @@ fn judge_report(key: &Key, args: &RerunArgs, report: &Report, output: &str) -> (
             never_zero(exit, Status::Busy),
         ),
         ("exited", _) if ended == Ended::Exited(0) => (format!("\"{key}\" succeeded"), exit),
-        ("exited" | "signaled", _) => (format!("\"{key}\" has ended ({ended}){reason}"), exit),
+        ("exited" | "signaled", _) => (format!("\"{key}\" has run, and {ended}{reason}"), exit),
         (outcome, _) => (
             format!("\"{key}\" did not succeed ({outcome}){reason}"),
             never_zero(exit, Status::Internal),

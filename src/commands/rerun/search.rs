@@ -91,11 +91,11 @@ pub(super) fn find(key: &Key) -> Result<Found, Missing> {
     }
 }
 
-/// Returns whether `dblock rerun` would run a job on this host, and as the user of this process.
+/// Returns whether `dblock rerun` would run a scheduled job on this host, and as the user of this process.
 pub(in crate::commands) fn finds_own_entry(key: &Key) -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| false);
-    find(key).is_ok_and(|found| found.user.uid == geteuid())
+    find(key).is_ok_and(|found| found.entry.is_scheduled && found.user.uid == geteuid())
 }
 
 /// Returns the entries, and the names of the crontabs that mention the key but cannot be read.
@@ -118,7 +118,8 @@ fn entries_with_key(key: &Key) -> (Vec<Found>, Vec<String>) {
             Some(_) => Format::User,
             None => Format::System,
         };
-        let table = Table::read(text, Some(format), &machine).ok();
+        let readable = crontab::without_unreadable_lines(text, format, &machine);
+        let table = Table::read(&readable, Some(format), &machine).ok();
         let Some(table) = table.filter(|table| !crontab::is_ignored_by_cron(table, &machine))
         else {
             if text.contains(key.as_str()) {
@@ -206,8 +207,8 @@ fn hosts_of_job(key: &Key, mut session: Session) -> Result<BTreeSet<String>, Err
     // `sudo -E` keeps the variables that lead to the person's settings, and those may name a command to run.
     let is_behind_sudo = config::person(&[], None).user != config::claimant(&[], None).user;
     if geteuid().is_root()
-        && is_behind_sudo
         && let Some(root) = User::from_uid(geteuid())?
+        && (is_behind_sudo || std::env::home_dir().as_ref() != Some(&root.dir))
     {
         account::replace_environment(&account_of(&root).variables(Vec::<(_, &str)>::new()));
         session = Session::from_store_args(None, Sources::new(&StoreArgs::default()));

@@ -116,13 +116,13 @@ impl Epilogue {
         }
     }
 
-    /// Tells `dblock rerun` where to send its signals. If the pid is all that it finds in the end, it knows
-    /// that dblock was killed, and that the job may have run.
-    pub(super) fn write_pid_in_place_of_report(&self) {
+    /// If an empty report is all that `dblock rerun` finds, it knows that dblock was killed, and that the job
+    /// may have run.
+    pub(super) fn begin_report_for_rerun(&self) {
         if let Some(path) = &self.report
             && path.ends_with(RERUN_REPORT)
         {
-            write_text(path, &std::process::id().to_string()).ok();
+            write_text(path, "").ok();
         }
     }
 

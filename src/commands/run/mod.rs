@@ -51,6 +51,8 @@ use crate::system::signals::Inherited;
 
 pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error> {
     let console = session.console;
+    let is_plain_rerun = args.is_rerun() && args.every.is_none();
+    let session_for_check = is_plain_rerun.then(|| session.with_own_connection());
     let store_choice = session.sources.store_choice();
     let outers = config::outer_leases()?;
     let withheld_url = session.withheld_url_variable()?;
@@ -93,7 +95,13 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
 
     // Acquire.
     if args.is_rerun() {
-        epilogue.write_pid_in_place_of_report();
+        epilogue.begin_report_for_rerun();
+    }
+    if let Some(session) = session_for_check
+        && let Some(refused) = other_command::refuse_rerun_of_plain_lock(session, &claim.key)
+    {
+        setup.guard.dismiss();
+        return Ok(epilogue.finish_refused(refused, None, Duration::ZERO, console, None));
     }
     let store = settings.endpoint.as_ref();
     let console = setup.console;

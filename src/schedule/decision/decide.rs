@@ -100,7 +100,9 @@ pub(in crate::schedule) fn decide(job: &Job, call: &CheckIn, holders: &[Holder])
         Stage::Granted(_) => &[],
         Stage::Arriving | Stage::Polling | Stage::Refused => holders,
     };
-    let skip_reason = job.skip_reason(&start, in_the_way, call.waited);
+    let skip_reason = job
+        .skip_rerun_beside_its_run(&start, holders)
+        .or_else(|| job.skip_reason(&start, in_the_way, call.waited));
     // A stamp reaches only half an interval, but a later invocation that skips belongs to that run too.
     let is_done = matches!(skip_reason, Some(SkipReason::Done { .. }));
     if is_done && start.is_interval() && job.due_record(&start).is_none() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::due::ScheduledStart;
 use super::progress::{is_key_taken, renewing_run};
+use super::start::{RerunOptions, Trigger};
 use crate::lock::{Holder, State};
 use crate::records::Job;
 
@@ -92,6 +93,7 @@ impl Job {
         self.skip_for_resolution(start, waited)
             .or_else(|| self.skip_for_success(start, rows, waited))
             .filter(|_| !self.may_repeat_success(start))
+            .or_else(|| self.skip_for_stored_due_time(start, rows))
             .or_else(|| self.skip_for_overlapping_run(start))
             .or_else(|| self.skip_for_later_declaration(start))
             .or_else(|| self.skip_for_exhausted_tries(start, rows))
@@ -106,6 +108,43 @@ impl Job {
             && !start.obeys_at_most_once()
             && !start.is_for_at_most_once_job()
             && self.host_of_run_not_to_repeat(start).is_none()
+    }
+
+    /// A host's entry may have other times than the store, and so find a due time that nobody has started.
+    /// The person who reruns an `--at-most-once` job means the one that `dblock status` shows.
+    fn skip_for_stored_due_time(
+        &self,
+        start: &ScheduledStart,
+        rows: &[Holder],
+    ) -> Option<SkipReason> {
+        let options = start.trigger.rerun()?;
+        let stored = self.start_by_hand()?;
+        let is_protected = self.is_at_most_once() || start.obeys_at_most_once();
+        if !is_protected || stored.due_at == start.due_at || is_key_taken(rows) {
+            return None;
+        }
+
+        self.skip_for_success(&stored, &[], Duration::ZERO)
+            .or_else(|| {
+                let host = self.host_of_at_most_once_run()?;
+                (!options.despite_at_most_once).then_some(SkipReason::AlreadyStarted { host })
+            })
+    }
+
+    /// Returns why a `dblock rerun` would not start the job at once, to judge by the stored schedule.
+    pub(crate) fn forecast_rerun(
+        &self,
+        options: RerunOptions,
+        rows: &[Holder],
+    ) -> Option<(ScheduledStart, SkipReason)> {
+        let mut start = ScheduledStart::starting_at(self.every(), self.now.taken_as_host_time());
+        start.trigger = Trigger::Rerun(options);
+        start.admission.job_has_at_most_once = self.is_at_most_once();
+        let reason = match renewing_run(rows) {
+            Some(_) => SkipReason::Running,
+            None => self.skip_reason(&start, rows, Duration::ZERO)?,
+        };
+        Some((start, reason))
     }
 
     fn skip_for_resolution(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
@@ -282,7 +321,6 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::schedule::Stage;
-    use crate::schedule::Trigger;
     use crate::schedule::decision::due::{HOUR, MINUTE};
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now, start};
 

@@ -10,7 +10,7 @@
 #   cured    has conditions, one on each line, which all hold only once the advice is followed
 set -u
 title=$1
-# Without a TERM, dblock would take the steps for the variables of a crontab.
+# Without a TERM, dblock would take the steps for jobs of cron.
 export TERM=dumb
 
 mkdir -p .config/dblock

@@ -83,6 +83,8 @@ impl Dblock {
             .env_clear()
             .env("PATH", search_path())
             .env("HOME", scratch.path("home"))
+            // As in a script. Without it, dblock would suggest no command that repeats a run.
+            .env("SHLVL", "2")
             .env("TMPDIR", scratch.path("tmp"))
             .current_dir(scratch.path("tmp"))
             .stdin(Stdio::null())

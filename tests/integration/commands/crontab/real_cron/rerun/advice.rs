@@ -24,6 +24,7 @@ fn the_advice_names_the_host_the_user_and_the_option_that_is_needed() {
     let entries = [
         "RUN --key k -- job k",
         "RUN --key once --at-most-once -- job once",
+        "dblock run --key daily --every 1d -- job daily",
     ];
     site.install(
         "deploy",
@@ -39,6 +40,7 @@ fn the_advice_names_the_host_the_user_and_the_option_that_is_needed() {
         "once",
         "if safe dblock rerun once --despite-at-most-once as deploy on web-1",
     );
+    site.assert_advice("daily", "do now dblock rerun daily as deploy");
     let alert = site.run("dblock alert");
     assert!(
         alert.text().contains("dblock rerun k\n"),
@@ -65,6 +67,7 @@ fn a_job_without_an_entry_gets_the_long_command_unless_cron_may_have_started_it(
     site.run_as(
         "deploy",
         "env -i STAGE=production /opt/wrapper
+         env -i STAGE=production dblock run --key plain -- job
          env -i STAGE=production dblock run --key plain -- job
          INVOCATION_ID=7 RUN --key unit -- job",
     )

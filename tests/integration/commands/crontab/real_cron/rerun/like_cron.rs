@@ -3,12 +3,12 @@
 use super::super::{LIMIT, Site};
 use crate::support::wait;
 
-/// Writes all that it can see to a file with the name of its key. `_` and `PWD` come from the shells.
+/// Writes all that it can see to a file with the name of its key, except what differs for each run or login.
 const PROBE: &str = r#"#!/bin/sh
 {
     id; pwd; umask; tty </dev/tty
     printf '<%s>\n' "$@"
-    env | grep -Ev '^(DBLOCK_(DUE|PREVIOUS|TOKEN|OWNER|LEASE|HELD|FENC)|XDG_|DBUS_)' | sort
+    env | grep -Ev '^(DBLOCK_(DUE|LAST_DUE|TOKEN|OWNER|LEASE)|XDG_)' | sort
     echo input; cat
 } >/tmp/$DBLOCK_KEY 2>&1
 mv /tmp/$DBLOCK_KEY /run/shared/seen/
@@ -51,7 +51,7 @@ const SYSTEM_CRONTAB: &[&str] = &[
     "MAILTO=ops",
     "LANG=C",
     "alice\tcd / && LOCK -- probe größer",
-    "root runuser -u deploy -- LOCK -- probe",
+    "root /usr/sbin/runuser -u deploy -- LOCK -- probe",
 ];
 
 /// Returns a crontab whose entries start in each minute, and adds their keys to `keys`.
@@ -87,9 +87,15 @@ fn slow_twenty_forms_of_entry_get_the_same_user_arguments_directory_variables_an
     assert_eq!(keys.len(), 20);
 
     site.run("mkdir -m 777 seen && cron").code(0);
-    for key in &keys {
-        site.await_text(&format!("seen/{key}"), "input");
-    }
+    wait::within(LIMIT / 2, "cron to start each entry", || {
+        let missing = keys
+            .iter()
+            .find(|key| site.read(&format!("seen/{key}")).is_empty());
+        wait::check(
+            missing.is_none(),
+            format!("{missing:?} {}", site.read("mail")),
+        )
+    });
     wait::within(LIMIT, "all runs to end", || {
         let status = site.run("dblock status --json");
         wait::check(

@@ -79,6 +79,7 @@ DAILY RUN --key two -- job one
 DAILY RUN --key two -- job other
 * * * * * dblock run --service --key worker -- job worker
 DAILY RUN --key dated -- sh -c '[ "$(date +\%u)" = 1 ] && job dated'
+@daily echo it's only the shell that fails here
 "#,
     );
 
