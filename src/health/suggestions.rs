@@ -42,7 +42,7 @@ pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
     let shared = facts.rows.iter().filter(|row| row.is_shared()).count();
     if shared > 1 {
         // The key becomes free only when all of them have left.
-        let effect = format!("ends all {shared} shared leases; {next}");
+        let effect = format!("ends the {shared} shared leases; {next}");
         return Remedy { command, effect };
     }
 

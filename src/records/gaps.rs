@@ -41,7 +41,11 @@ impl Gaps {
     /// Returns the last gap and the others after the due time `known`, unless some may be forgotten.
     pub(crate) fn spans_after(&self, known: StoreTime) -> Option<Vec<(StoreTime, StoreTime)>> {
         let mut gaps = self.earlier.clone();
-        gaps.retain(|(_first, last)| *last > known);
+        // A run that overlaps with later ones may leave its gap after theirs.
+        match gaps.iter().position(|(_first, last)| *last == known) {
+            Some(index) => drop(gaps.drain(..=index)),
+            None => gaps.retain(|(_first, last)| *last > known),
+        }
         if gaps.len() >= GAPS_MAX {
             return None;
         }
@@ -67,5 +71,24 @@ impl Gaps {
         {
             gap.is_notified = true;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gap_that_was_noted_before_the_known_one_is_not_new_even_if_it_is_later() {
+        let time = StoreTime::from_unix_millis;
+        let mut gaps = Gaps::default();
+        for due in [27, 26, 36].map(time) {
+            gaps.add(Missed {
+                first: due,
+                last: due,
+                ..Missed::default()
+            });
+        }
+        assert_eq!(gaps.spans_after(time(26)), Some(vec![(time(36), time(36))]));
     }
 }

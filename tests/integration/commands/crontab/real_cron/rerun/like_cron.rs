@@ -8,7 +8,7 @@ const PROBE: &str = r#"#!/bin/sh
 {
     id; pwd; umask; tty </dev/tty
     printf '<%s>\n' "$@"
-    env | grep -Ev '^(DBLOCK_(DUE|LAST_DUE|TOKEN|OWNER|LEASE)|XDG_)' | sort
+    env | grep -Ev '^(DBLOCK_(DUE|HELD|LAST_DUE|TOKEN)|XDG_)' | sort
     echo input; cat
 } >/tmp/$DBLOCK_KEY 2>&1
 mv /tmp/$DBLOCK_KEY /run/shared/seen/
