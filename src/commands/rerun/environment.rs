@@ -28,6 +28,11 @@ pub(super) fn variables_of(found: &Found) -> Result<Vec<(String, OsString)>, Err
         own.push(("PATH", path.clone()));
     }
     for (name, value) in &found.entry.variables {
+        // Debian's cron removes trailing blanks even from a value in quotes.
+        let value = match found.cron {
+            Cron::Debian => value.trim_end_matches([' ', '\t']),
+            Cron::Cronie => value,
+        };
         own.push((name, OsString::from_vec(found.crontab.input.encode(value)?)));
     }
     // A crontab cannot change these.

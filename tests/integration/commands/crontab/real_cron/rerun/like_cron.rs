@@ -8,7 +8,7 @@ const PROBE: &str = r#"#!/bin/sh
 {
     id; pwd; umask; tty </dev/tty
     printf '<%s>\n' "$@"
-    env | grep -Ev '^(DBLOCK_(DUE|HELD|LAST_DUE|TOKEN)|XDG_)' | sort
+    env | grep -Ev '^(DBLOCK_(DUE|HELD|LAST_DUE|LEASE|OWNER|TOKEN)|XDG_)' | sort
     echo input; cat
 } >/tmp/$DBLOCK_KEY 2>&1
 mv /tmp/$DBLOCK_KEY /run/shared/seen/
@@ -104,6 +104,7 @@ fn slow_twenty_forms_of_entry_get_the_same_user_arguments_directory_variables_an
         )
     });
 
+    let mut differences = Vec::new();
     for key in &keys {
         let file = format!("seen/{key}");
         let under_cron = site.read(&file);
@@ -111,6 +112,10 @@ fn slow_twenty_forms_of_entry_get_the_same_user_arguments_directory_variables_an
             "rm {file}; umask 077; MINE=x script -qec 'dblock rerun {key} --force' /dev/null"
         );
         let screen = site.run(&rerun).code(0);
-        assert_eq!(site.read(&file), under_cron, "{}", screen.text());
+        let again = site.read(&file);
+        if again != under_cron {
+            differences.push(format!("{}{under_cron:?}\n{again:?}", screen.text()));
+        }
     }
+    assert!(differences.is_empty(), "{}", differences.join("\n\n"));
 }
