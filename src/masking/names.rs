@@ -3,6 +3,7 @@
 //! The keys of `dblock crontab` depend on every list here: a new rule must not apply to
 //! `Rules::FrozenForKeys`.
 
+pub(super) use crate::system::shell::is_among;
 use crate::url::AFTER_SCHEME;
 
 /// The endings that make a name secret whatever its value is: without separators, and as written.
@@ -182,11 +183,6 @@ pub(super) fn is_secret_in_query(name: &str) -> bool {
     IN_QUERY
         .iter()
         .any(|known| name.eq_ignore_ascii_case(known))
-}
-
-/// Returns whether a list of words, with spaces between them, has this one.
-pub(super) fn is_among(list: &str, word: &str) -> bool {
-    list.split_ascii_whitespace().any(|known| known == word)
 }
 
 pub(super) fn is_name_char(c: char) -> bool {

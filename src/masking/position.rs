@@ -4,6 +4,7 @@
 //! `mysql` is certain to be a mere path only among the arguments of a few well-known tools.
 
 use super::names::{is_among, is_name_char};
+use crate::system::launchers::{LAUNCHERS, Launcher, launcher};
 
 /// Programs that take paths but no password, and whose arguments are no command.
 const FILE_TOOLS: &str = "basename bzip2 cat chattr chgrp chmod chown cmp cp cpio df diff dirname \
@@ -14,40 +15,20 @@ const FILE_TOOLS: &str = "basename bzip2 cat chattr chgrp chmod chown cmp cp cpi
 /// The words of the shell that stand before a command.
 const RESERVED: &str = "! { do elif else if then until while";
 
-/// A program that starts the command which follows its own arguments.
-struct LauncherSyntax {
-    names: &'static str,
-    /// The letters of its short options that take a value.
-    letters: &'static str,
-    /// The number of its other arguments.
-    operands: u8,
-}
-
-const fn launcher(names: &'static str, letters: &'static str, operands: u8) -> LauncherSyntax {
-    LauncherSyntax {
-        names,
-        letters,
-        operands,
-    }
-}
-
-static LAUNCHERS: [LauncherSyntax; 12] = [
-    launcher("busybox chronic command cronic nohup run-one setsid", "", 0),
-    launcher("chroot chrt taskset", "", 1),
-    launcher("doas runuser sudo", "CDRTUghprtu", 0),
-    launcher("env", "CSau", 0),
-    launcher("exec", "a", 0),
-    launcher("flock", "Ecw", 1),
-    launcher("ionice nice", "cn", 0),
-    launcher("ssh", "BDEFIJLOPQRSWbceilmopw", 1),
-    launcher("stdbuf", "eio", 0),
-    launcher("time", "fo", 0),
-    launcher("timeout", "ks", 1),
-    launcher("xargs", "EILPadns", 0),
+/// The launchers that only the search for passwords looks through.
+static OTHER_LAUNCHERS: [Launcher; 4] = [
+    launcher("busybox command", "", 0),
+    launcher("chroot", "", 1),
+    launcher(
+        "ssh",
+        "-B -D -E -F -I -J -L -O -P -Q -R -S -W -b -c -e -i -l -m -o -p -w",
+        1,
+    ),
+    launcher("xargs", "-E -I -L -P -a -d -n -s", 0),
 ];
 
 /// The `exec` of Docker, whose operand is the container.
-static IN_CONTAINER: LauncherSyntax = launcher("", "euw", 1);
+static IN_CONTAINER: Launcher = launcher("", "-e -u -w", 1);
 
 /// The long options of launchers that take no value. After any other, the program is unclear.
 const LONG_SWITCHES: &str = "-- --foreground --interactive --no-run-if-empty --non-interactive \
@@ -61,9 +42,9 @@ enum WordRole {
     /// After a time field of a crontab: another field, a user or the program.
     AfterTime,
     /// An argument of a launcher that has this many operands left, or else the program.
-    InLauncher(&'static LauncherSyntax, u8),
+    InLauncher(&'static Launcher, usize),
     /// The value of an option of that launcher.
-    LauncherValue(&'static LauncherSyntax, u8),
+    LauncherValue(&'static Launcher, usize),
     /// A subcommand of Docker.
     InDocker,
     /// An argument of a program that starts what follows its `--`.
@@ -142,7 +123,9 @@ impl WordRole {
             // This is also the name of a user.
             Self::AfterTime if word == "rsync" => Self::Unclear,
             Self::Program | Self::AfterTime => Self::role_after_program(word),
-            Self::InLauncher(launcher, operands) => launcher.role_after(word, operands),
+            Self::InLauncher(launcher, operands) => {
+                Self::role_in_launcher(launcher, word, operands)
+            }
             Self::LauncherValue(launcher, operands) => Self::InLauncher(launcher, operands),
             Self::InDocker if word == "exec" => Self::InLauncher(&IN_CONTAINER, 1),
             Self::InDocker if is_among("compose container", word) => Self::InDocker,
@@ -171,6 +154,7 @@ impl WordRole {
             _ if is_among(FILE_TOOLS, name) => Self::InFileTool,
             _ => match LAUNCHERS
                 .iter()
+                .chain(&OTHER_LAUNCHERS)
                 .find(|launcher| is_among(launcher.names, name))
             {
                 Some(launcher) => Self::InLauncher(launcher, launcher.operands),
@@ -178,30 +162,18 @@ impl WordRole {
             },
         }
     }
-}
 
-impl LauncherSyntax {
-    fn role_after(&'static self, word: &str, operands: u8) -> WordRole {
-        let goes_on = WordRole::InLauncher(self, operands);
-        if word.starts_with("--") {
-            return match word {
-                "--user" => WordRole::LauncherValue(self, operands),
-                _ if word.contains('=') || is_among(LONG_SWITCHES, word) => goes_on,
-                _ => WordRole::Unclear,
-            };
-        }
-
-        if let Some(letters) = word.strip_prefix('-') {
-            // The first letter that takes a value takes the rest of the word, if there is one.
-            return match letters.split_once(|c| self.letters.contains(c)) {
-                Some((_, "")) => WordRole::LauncherValue(self, operands),
-                _ => goes_on,
-            };
-        }
-
-        match operands.checked_sub(1) {
-            Some(left) => WordRole::InLauncher(self, left),
-            None => WordRole::role_after_program(word),
+    fn role_in_launcher(launcher: &'static Launcher, word: &str, operands: usize) -> Self {
+        let is_long_option = word.starts_with("--");
+        match word {
+            "--user" => Self::LauncherValue(launcher, operands),
+            _ if is_long_option && !word.contains('=') && !is_among(LONG_SWITCHES, word) => {
+                Self::Unclear
+            }
+            _ if launcher.takes_value(word) => Self::LauncherValue(launcher, operands),
+            _ if word.starts_with('-') => Self::InLauncher(launcher, operands),
+            _ if operands > 0 => Self::InLauncher(launcher, operands - 1),
+            _ => Self::role_after_program(word),
         }
     }
 }

@@ -7,11 +7,9 @@ use super::lines;
 use super::obstacle::Obstacle;
 use super::shell::{ShellToken, TokenKind, redirects_as_in_bash};
 use super::steps::{ShellCall, is_among, launched_command};
+use crate::system::launchers::PLAIN_LAUNCHERS;
 
 const SHELLS: &str = "ash bash dash sh";
-
-/// These start their command as the same user, and do not care about its arguments.
-const PLAIN_LAUNCHERS: &str = "chrt env exec flock ionice nice nohup stdbuf taskset timeout";
 
 /// The options that affect neither how a script is parsed, nor whether it may write to a file.
 const KNOWN_FLAGS: &str = "Cacefloux";

@@ -3,17 +3,11 @@
 use super::lines;
 use super::shell::{self, ShellToken, TokenKind};
 pub(crate) use super::words::is_among;
+pub(crate) use crate::system::launchers::Launcher;
+use crate::system::launchers::{FLOCK, LAUNCHERS};
 
 /// How deeply scripts within scripts are followed.
 pub(crate) const DEPTH_MAX: usize = 4;
-
-/// A program that starts the command which follows its own arguments.
-pub(crate) struct Launcher {
-    pub names: &'static str,
-    pub options_with_values: &'static str,
-    /// The number of its other arguments.
-    pub operands: usize,
-}
 
 /// The programs that start a step, and are not the step themselves.
 pub(crate) struct Starters {
@@ -28,17 +22,6 @@ pub(crate) struct Starters {
 type TakesValue = fn(&Launcher, &str) -> bool;
 
 impl Launcher {
-    fn takes_value(&self, option: &str) -> bool {
-        let is_known = |option: &str| is_among(self.options_with_values, option);
-        match option.strip_prefix('-') {
-            // In a cluster, the first letter that takes a value takes the rest of the word, if any.
-            Some(letters) if !letters.starts_with('-') => letters
-                .split_once(|letter| is_known(&format!("-{letter}")))
-                .is_some_and(|(_, rest)| rest.is_empty()),
-            _ => is_known(option),
-        }
-    }
-
     /// Looks only at the ends of a cluster, and so misreads `-Huubuntu`. Generated keys depend on that.
     fn takes_value_for_keys(&self, option: &str) -> bool {
         match option.char_indices().nth(2).zip(option.chars().last()) {
@@ -75,88 +58,6 @@ impl Launcher {
         arguments
     }
 }
-
-const FLOCK: Launcher = Launcher {
-    names: "flock",
-    options_with_values: "-E -w --conflict-exit-code --timeout --wait",
-    operands: 1,
-};
-
-/// The value of `env -S` or `runuser -c` is the command itself, so those options are not listed.
-const LAUNCHERS: [Launcher; 15] = [
-    Launcher {
-        names: "chronic cronic nohup run-one setsid",
-        options_with_values: "",
-        operands: 0,
-    },
-    Launcher {
-        names: "chrt",
-        options_with_values: "-D -P -T --sched-deadline --sched-period --sched-runtime",
-        operands: 1,
-    },
-    Launcher {
-        names: "doas",
-        options_with_values: "-C -a -u",
-        operands: 0,
-    },
-    Launcher {
-        names: "env",
-        options_with_values: "-C -a -u --argv0 --chdir --unset",
-        operands: 0,
-    },
-    Launcher {
-        names: "exec",
-        options_with_values: "-a",
-        operands: 0,
-    },
-    FLOCK,
-    Launcher {
-        names: "ionice",
-        options_with_values: "-c -n --class --classdata",
-        operands: 0,
-    },
-    Launcher {
-        names: "nice",
-        options_with_values: "-n --adjustment",
-        operands: 0,
-    },
-    Launcher {
-        names: "runuser",
-        options_with_values: "-G -g -s -u -w --group --shell --supp-group --user --whitelist-environment",
-        operands: 0,
-    },
-    Launcher {
-        names: "stdbuf",
-        options_with_values: "-e -i -o --error --input --output",
-        operands: 0,
-    },
-    Launcher {
-        names: "sudo",
-        options_with_values: "-C -D -R -T -U -g -h -p -r -t -u --chdir --chroot --close-from --command-timeout \
-            --group --host --other-user --prompt --role --type --user",
-        operands: 0,
-    },
-    Launcher {
-        names: "systemd-cat",
-        options_with_values: "-p -t --identifier --level-prefix --priority --stderr-priority",
-        operands: 0,
-    },
-    Launcher {
-        names: "taskset",
-        options_with_values: "",
-        operands: 1,
-    },
-    Launcher {
-        names: "time",
-        options_with_values: "-f -o --format --output",
-        operands: 0,
-    },
-    Launcher {
-        names: "timeout",
-        options_with_values: "-k -s --kill-after --signal",
-        operands: 1,
-    },
-];
 
 const STARTERS: Starters = Starters {
     launchers: &LAUNCHERS,

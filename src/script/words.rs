@@ -1,5 +1,7 @@
 //! The lists of programs that the verdict and the advice share. No generated key depends on them.
 
+pub(crate) use crate::system::shell::is_among;
+
 /// Commands that only a shell has, or that it has in a version of its own.
 pub(super) const BUILT_IN: &str = "! . : alias builtin case cd command declare echo eval exec exit \
      export for function if kill let local printf pwd read set source test time trap type ulimit \
@@ -14,9 +16,3 @@ pub(crate) const FILTERS: [&str; 6] = ["grep", "egrep", "fgrep", "zgrep", "diff"
 
 /// The programs that only pass a message on.
 pub(super) const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
-
-/// Returns whether a list of words, with spaces between them, has this one.
-pub(crate) fn is_among(list: &str, word: &str) -> bool {
-    // Most words are in no list, and a search is much faster than splitting it.
-    list.contains(word) && list.split_ascii_whitespace().any(|known| known == word)
-}

@@ -1,4 +1,4 @@
-//! Shells: telling dash from the others, quoting, and finding the end of what is quoted.
+//! Shells: lists of words, telling dash from the others, quoting, and finding the end of what is quoted.
 
 use std::iter::Peekable;
 use std::path::Path;
@@ -8,6 +8,12 @@ use std::str::CharIndices;
 const DEPTH_MAX: usize = 50;
 
 type IndexedChars<'a> = Peekable<CharIndices<'a>>;
+
+/// Returns whether a list of words, with spaces between them, has this one.
+pub(crate) fn is_among(list: &str, word: &str) -> bool {
+    // Most words are in no list, and a search is much faster than splitting it.
+    list.contains(word) && list.split_ascii_whitespace().any(|known| known == word)
+}
 
 /// Returns whether a file is dash, or a link to it, as Debian's `/bin/sh` is.
 pub(crate) fn is_dash(file: &Path) -> bool {

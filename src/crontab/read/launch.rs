@@ -12,6 +12,7 @@ use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;
 use crate::script::shell::ShellToken;
 use crate::script::steps::is_among;
+use crate::system::launchers::PLAIN_LAUNCHERS;
 
 /// The beginnings of the variables from which dblock takes settings.
 const SETTINGS: [&str; 7] = [
@@ -217,9 +218,9 @@ pub(super) fn may_change_settings(before: &[ShellToken]) -> bool {
 }
 
 fn keeps_settings(command: &[ShellToken]) -> bool {
-    const PROGRAMS: &str = "cd chronic flock ionice nice nohup sleep timeout";
-
-    let is_harmless_program = is_among(PROGRAMS, command[0].file_name())
+    let name = command[0].file_name();
+    let is_harmless_program = (is_among("cd chronic sleep", name)
+        || is_among(PLAIN_LAUNCHERS, name))
         && !command.iter().any(changes_user_or_variables);
     is_harmless_program || TestedDays::from_test(command).is_some()
 }
