@@ -30,6 +30,12 @@ while sleep $((60 - $(date +%s) % 60)); do
 done
 ";
 
+/// Each host is its own control node, so that the tests need no SSH.
+const ANSIBLE: &str = "cd /srv && ansible-playbook -i hosts site.yml";
+
+const PUPPET: &str =
+    "puppet apply --hiera_config /srv/hiera.yaml --detailed-exitcodes /srv/site.pp";
+
 struct Site {
     // The hosts come first, so that they are gone before their store is.
     hosts: Vec<CronHost>,
@@ -85,6 +91,18 @@ impl Site {
     fn variables(&self) -> String {
         let url = self.store.url();
         format!("dblock_url: '{url}'\ndblock_password: '{PASSWORD}'\n")
+    }
+
+    fn prepare_ansible(&self) {
+        self.write("/srv/hosts", "[web]\nlocalhost ansible_connection=local\n");
+        self.run("root", "chmod 600 /srv/hosts");
+        self.write("/srv/group_vars/web.yml", &self.variables());
+    }
+
+    fn prepare_puppet(&self) {
+        let hierarchy = "version: 5\nhierarchy: [{name: common, path: common.yaml}]\n";
+        self.write("/srv/hiera.yaml", hierarchy);
+        self.write("/srv/data/common.yaml", &self.variables());
     }
 
     fn write(&self, path: &str, text: &str) {
@@ -180,14 +198,11 @@ fn slow_ansible() {
     let deploy = |playbook: &str| {
         for site in [&site, &staging] {
             site.write("/srv/site.yml", playbook);
-            // Each host is its own control node, so that the test needs no SSH.
-            site.run("root", "cd /srv && ansible-playbook -i hosts site.yml >&2");
+            site.run("root", &format!("{ANSIBLE} >&2"));
         }
     };
     for site in [&site, &staging] {
-        site.write("/srv/hosts", "[web]\nlocalhost ansible_connection=local\n");
-        site.run("root", "chmod 600 /srv/hosts");
-        site.write("/srv/group_vars/web.yml", &site.variables());
+        site.prepare_ansible();
         site.write("/opt/export.sh", "#!/bin/sh\n");
     }
     let playbook = site.recipe("Ansible").remove(0);
@@ -224,13 +239,10 @@ fn slow_puppet() {
     let Some(site) = Site::new() else { return };
     let deploy = |manifest: &str| {
         site.write("/srv/site.pp", manifest);
-        // With this option, the status 2 means that changes were made, and none has failed.
-        let apply = "puppet apply --hiera_config /srv/hiera.yaml --detailed-exitcodes /srv/site.pp";
-        site.run("root", &format!("{apply} >&2; [ $? = 2 ]"));
+        // The status 2 means that changes were made, and none has failed.
+        site.run("root", &format!("{PUPPET} >&2; [ $? = 2 ]"));
     };
-    let hierarchy = "version: 5\nhierarchy: [{name: common, path: common.yaml}]\n";
-    site.write("/srv/hiera.yaml", hierarchy);
-    site.write("/srv/data/common.yaml", &site.variables());
+    site.prepare_puppet();
     let manifest = site.recipe("Puppet").remove(0);
 
     deploy(&manifest);
@@ -242,6 +254,25 @@ fn slow_puppet() {
 
     deploy(&manifest.replace("{ 'report':", "{ 'report': ensure => absent,"));
     assert_eq!(site.expected_keys(), [""; 0]);
+}
+
+#[test]
+fn slow_ansible_and_puppet_stop_on_a_host_that_cannot_send_mail() {
+    let Some(site) = Site::with_hosts(&["web-1"]) else {
+        return;
+    };
+    site.run("root", "rm -f /usr/*/sendmail");
+    site.prepare_ansible();
+    site.write("/srv/site.yml", &site.recipe("Ansible")[0]);
+    site.prepare_puppet();
+    site.write("/srv/site.pp", &site.recipe("Puppet")[0]);
+
+    // Puppet's status 6 means that some changes were made, and others have failed.
+    for (tool, status) in [(ANSIBLE, 2), (PUPPET, 6)] {
+        let said = site.run("root", &format!("{tool} >&2; [ $? = {status} ]"));
+        assert!(said.contains("this host has no sendmail"), "{said}");
+        assert_eq!(site.run("root", "ls /etc/cron.d >&2"), "ticks\n");
+    }
 }
 
 #[test]
