@@ -41,7 +41,6 @@ pub(crate) use check::settings::advice_on_settings;
 pub(crate) use host::{BusyBoxCron, CronHost, StoreSetting};
 pub(crate) use judge::doubts::has_dated_release_path;
 pub(crate) use note::{Advice, LineNote};
-pub(crate) use read::date_test::has_date_test;
 pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL, SYSTEM_PATH};
 pub(crate) use read::launch::Launch;
 pub(crate) use read::naming::without_checksum;
@@ -49,6 +48,7 @@ pub(crate) use read::scheduled::{
     ExpectedJob, abandoned_keys, expected_jobs, notes_on_undeclarable_jobs,
 };
 pub(crate) use read::table::{NameLookup, Table};
+pub(crate) use read::tested_days::has_date_test;
 pub(crate) use rerun::{KeyedEntry, entries_with_key, without_unreadable_lines};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::keys::lines_with_generated_key;

@@ -2,7 +2,6 @@
 
 use super::read::arguments::parse_run_options;
 use super::read::command::{random_delay, simple_commands};
-use super::read::date_test::has_date_test;
 use super::read::dated_job::DatedJob;
 use super::read::directives::NamedKeys;
 use super::read::expansion::expanded_arguments;
@@ -10,6 +9,7 @@ use super::read::job_line::JobLine;
 use super::read::launch::Launch;
 use super::read::locked::{LockedCommand, calls_of_dblock};
 use super::read::table::{NameLookup, Table};
+use super::read::tested_days::has_date_test;
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::lock::Key;
 use crate::script::skips::find_skip_hazards;

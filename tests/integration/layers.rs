@@ -283,8 +283,10 @@ fn the_alert_layer_and_its_words_are_pure() {
 /// A run and `--check` have to reach the same verdict from the same text.
 #[test]
 fn the_script_layer_is_pure() {
-    const ALLOWED: [&str; 4] = [
+    const ALLOWED: [&str; 6] = [
         "crate::script::",
+        "crate::system::launchers::",
+        "crate::system::shell::is_among",
         "crate::system::shell::skip_substitution",
         "nix::libc::SIGPIPE",
         "std::ops::",

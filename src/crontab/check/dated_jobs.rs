@@ -1,10 +1,10 @@
 //! What is wrong with the date test of a scheduled job.
 
 use crate::crontab::note::LineNote;
-use crate::crontab::read::date_test::has_date_test;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::scheduled::ScheduledLine;
 use crate::crontab::read::table::Table;
+use crate::crontab::read::tested_days::has_date_test;
 use crate::crontab::write::movable_dates::movable_date_tests;
 use crate::script::syntax::span_of;
 

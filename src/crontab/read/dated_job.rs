@@ -1,6 +1,6 @@
 //! A command that consists of one of the usual date tests and a job, in any of its spellings.
 
-use super::date_test::{TestedDays, has_date_test, opposites};
+use super::tested_days::{TestedDays, has_date_test, opposites};
 use crate::script::shell::{self, ShellToken};
 use crate::script::steps::is_among;
 use crate::script::syntax::{self, span_of};

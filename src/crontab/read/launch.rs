@@ -3,10 +3,10 @@
 use clap::FromArgMatches as _;
 
 use super::command::simple_commands;
-use super::date_test::TestedDays;
 use super::job_line::JobLine;
 use super::locked::LockedCommand;
 use super::table::Table;
+use super::tested_days::TestedDays;
 use super::variables::Variables;
 use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::arguments::{RunOption, are_for_dblock, parse_run_options, position_of_dblock};
 use super::command::{random_delay, simple_commands};
-use super::date_test::TestedDays;
 use super::directives::NamedKeys;
 use super::job_line::JobLine;
 use super::naming::looks_generated;
+use super::tested_days::TestedDays;
 use super::times::Times;
 use crate::cli;
 use crate::crontab::note::LineNote;

@@ -5,7 +5,7 @@
 //! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
 //! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
-//! | `date_test.rs`, `dated_job.rs` | a test of the date; a command that begins with one |
+//! | `tested_days.rs`, `dated_job.rs` | a test of the date; a command that begins with one |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
 //! | `key_words.rs` | the frozen word lists on which keys depend |
 //! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
@@ -18,7 +18,6 @@ pub(super) mod alert;
 pub(super) mod arguments;
 pub(super) mod command;
 pub(super) mod comments;
-pub(super) mod date_test;
 pub(super) mod dated_job;
 pub(super) mod directives;
 pub(super) mod expansion;
@@ -30,6 +29,7 @@ pub(super) mod naming;
 pub(super) mod passwords;
 pub(super) mod scheduled;
 pub(super) mod table;
+pub(super) mod tested_days;
 pub(super) mod times;
 pub(super) mod usage;
 pub(super) mod variables;

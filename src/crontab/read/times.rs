@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::date_test::{TestedDays, WEEKDAYS};
 use super::job_line::JobLine;
+use super::tested_days::{TestedDays, WEEKDAYS};
 use crate::cli::{self, CrontabFormat as Format};
 use crate::durations;
 use crate::schedule::{Calendar, Every, default_grace};
