@@ -67,6 +67,9 @@ _dblock() {
             dblock,renew)
                 cmd="dblock__subcmd__renew"
                 ;;
+            dblock,rerun)
+                cmd="dblock__subcmd__rerun"
+                ;;
             dblock,resolve)
                 cmd="dblock__subcmd__resolve"
                 ;;
@@ -145,6 +148,9 @@ _dblock() {
             dblock__subcmd__help,renew)
                 cmd="dblock__subcmd__help__subcmd__renew"
                 ;;
+            dblock__subcmd__help,rerun)
+                cmd="dblock__subcmd__help__subcmd__rerun"
+                ;;
             dblock__subcmd__help,resolve)
                 cmd="dblock__subcmd__help__subcmd__resolve"
                 ;;
@@ -170,7 +176,7 @@ _dblock() {
 
     case "${cmd}" in
         dblock)
-            opts="-h -V --help --version run acquire renew release check status history hosts metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help"
+            opts="-h -V --help --version run acquire renew release check status history hosts metrics force-release block unblock retire gc init doctor config completions crontab alert resolve rerun help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1240,7 +1246,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__help)
-            opts="run acquire renew release check status history hosts metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help"
+            opts="run acquire renew release check status history hosts metrics force-release block unblock retire gc init doctor config completions crontab alert resolve rerun help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1492,6 +1498,20 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__help__subcmd__renew)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        dblock__subcmd__help__subcmd__rerun)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2138,6 +2158,28 @@ _dblock() {
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
                         compopt -o nospace
                     fi
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        dblock__subcmd__rerun)
+            opts="-k -h --key --dry-run --force --despite-at-most-once --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -k)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 *)
@@ -2878,7 +2920,7 @@ _dblock_or_key() {
         --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --except | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --kill-mode | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
         *)
             case $command in
-                status | history | metrics | force-release | block | unblock | resolve | retire | check | renew | release)
+                status | history | metrics | force-release | block | unblock | rerun | resolve | retire | check | renew | release)
                     [[ $word == -* ]] || is_key=1
                     ;;
             esac

@@ -12,10 +12,6 @@ use crate::support::{PASSWORD, wait};
 
 const PAGE: &str = include_str!("../../../docs/tasks.md");
 
-/// It is about noon on a [`Host`], so this is one hour late.
-const INVOICES: &str =
-    "exec dblock run --every '0 11 * * *' --grace 3h --key invoices --at-most-once -- invoices.sh";
-
 const SERVICE: &str = "exec dblock run --service --key worker -- sh -c 'echo $$; exec sleep 600'";
 
 /// Returns the words that start a client of this make, such as `mysqldump`, as a server's administrator.
@@ -146,12 +142,18 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
         panic!("the runbook has other steps than this test knows");
     };
     let host = Host::with(old, &["invoices.sh", "report.sh"]);
-    let report = INVOICES.replace("invoices", "report");
+    // A new job with `--at-most-once` catches up only on a due time of the last 15 minutes.
+    let due = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(3);
+    let times = due.strftime("%-M %-H * * *");
+    let invoices = &*format!(
+        "exec dblock run --every 'CRON_TZ=UTC {times}' --grace 3h --key invoices --at-most-once -- invoices.sh"
+    );
+    let report = invoices.replace("invoices", "report");
     let on_new = |script: &str| host.call(script).env("DBLOCK_URL", new_url);
     host.call(&report).run().code(0);
     let declare = format!(
-        "echo \"0 11 * * * {}\" | dblock crontab --declare",
-        &INVOICES[5..]
+        "echo \"{times} {}\" | dblock crontab --declare",
+        &invoices[5..]
     );
     host.call(&declare).run().code(0);
 
@@ -169,7 +171,7 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     service.wait();
     host.call(wait_for_jobs).run().code(0);
 
-    let waiter = host.call(INVOICES).start();
+    let waiter = host.call(invoices).start();
     wait::until("the host to wait", || {
         let status = host.call("dblock status invoices").run();
         let has_waiter = status.text().contains("\n  waiting ");
@@ -183,12 +185,12 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     service.signal(Signal::SIGTERM);
     service.wait();
     on_new(import).run().code(0).stdout("imported\n");
-    for entry in [INVOICES, INVOICES, &report] {
+    for entry in [invoices, invoices, &report] {
         on_new(entry).run().code(0);
     }
 
     // A host that has kept the old URL.
-    for command in [unblock, INVOICES, "dblock doctor"] {
+    for command in [unblock, invoices, "dblock doctor"] {
         let output = host.call(command).run().code(78);
         let said = format!("{}{}", output.text(), output.stderr_text());
         assert!(said.contains("the URL is still current"), "{said}");
