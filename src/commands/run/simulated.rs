@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::mail::RunMail;
+use super::overlap::OverlapTimer;
 use super::result::RunResult;
 use super::spec::RunSpec;
 use crate::cli::RunOptions;
@@ -13,7 +14,7 @@ use crate::exit::Exit;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::{Note, RunPlan, Supervisor};
 use crate::lease::acquire::{AcquireParams, Acquisition, Refusal};
-use crate::lease::call::Call;
+use crate::lease::call::{Call, Reply};
 use crate::lock::{Claimant, End, Entry, Grant};
 use crate::output::Console;
 use crate::schedule::ScheduledStart;
@@ -29,6 +30,8 @@ pub(crate) struct SimulatedRun {
     mail: Option<RunMail>,
     context: RunContext,
     waited: Option<Duration>,
+    /// It is set at the grant.
+    overlap: Option<OverlapTimer>,
 }
 
 impl SimulatedRun {
@@ -47,6 +50,7 @@ impl SimulatedRun {
             mail: console.mailed.then(mail),
             context: RunContext::default(),
             waited: None,
+            overlap: None,
             spec,
             session,
             console,
@@ -91,9 +95,40 @@ impl SimulatedRun {
     /// As in `Runner::new`. Returns the plan for the supervisor.
     pub(crate) fn accept_grant(&mut self, machine: &Acquisition) -> RunPlan {
         self.scheduled_start = machine.scheduled_start().cloned();
-        self.waited = Some(clock::now() - machine.started());
+        let waited = clock::now() - machine.started();
+        self.waited = Some(waited);
+        let start = self.scheduled_start.as_ref();
+        self.overlap = Some(OverlapTimer::new(start, waited, clock::now()));
         self.context = self.spec.context(self.scheduled_start.as_ref());
         self.spec.plan
+    }
+
+    /// As in `Runner::count_as_success_if_due` and `Runner::on_incoming`.
+    pub(crate) fn count_as_success_if_due(
+        &mut self,
+        grant: &Grant,
+        machine: &Supervisor,
+        execute: impl FnOnce(Call) -> Reply,
+    ) {
+        let (Some(timer), Some(start)) = (&mut self.overlap, &self.scheduled_start) else {
+            return;
+        };
+        if machine.outcome().is_some() {
+            timer.cancel();
+        }
+
+        let now = clock::now();
+        if let Some(call) = timer.take_call_if_due(start, grant, &self.claimant, now)
+            && let Reply::CountedAsSuccess(Err(_)) = execute(call)
+        {
+            timer.retry_later(now);
+        }
+    }
+
+    /// As in `Runner::wait`.
+    pub(crate) fn wake_at(&self, machine: &Supervisor) -> Option<Tick> {
+        let of_overlap = self.overlap.as_ref().and_then(OverlapTimer::wake_at);
+        machine.wake_at().into_iter().chain(of_overlap).min()
     }
 
     /// Returns the job's `DBLOCK_DUE`, in Unix milliseconds.

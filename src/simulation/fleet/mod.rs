@@ -45,7 +45,7 @@ use super::setting;
 
 /// How many seeds are tried, unless `tests/simulate` asks for more.
 const SAMPLE: u64 = 160;
-/// A story, or a fleet with a lost host, takes about as long as this many scenarios.
+/// A story, or a fleet with a lost host or with overlapping runs, takes about as long as this many scenarios.
 const SEEDS_PER_STORY: u64 = 8;
 
 #[test]
@@ -59,6 +59,13 @@ fn fleets_keep_the_rules() {
 fn fleets_with_a_stale_or_lost_host_keep_the_rules() {
     let count = setting("FLEETS", SAMPLE).div_ceil(SEEDS_PER_STORY);
     check_fleets(swarm::draw_with_odd_host, count);
+}
+
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn fleets_with_overlapping_runs_keep_the_rules() {
+    let count = setting("FLEETS", SAMPLE).div_ceil(SEEDS_PER_STORY);
+    check_fleets(swarm::draw_with_overlap, count);
 }
 
 fn check_fleets(draw: fn(u64) -> Scenario, count: u64) {

@@ -52,6 +52,8 @@ pub(super) struct Job {
     pub at_most_once: bool,
     /// How many of the first hosts have `--tries 2` in place of `--at-most-once`.
     pub hosts_without_option: usize,
+    /// Whether it has `--shared`, so that its runs may overlap.
+    pub is_shared: bool,
     pub wait: Option<i64>,
     pub grace: Option<i64>,
     pub timeout: Option<i64>,
@@ -207,6 +209,10 @@ impl Scenario {
         })
     }
 
+    pub(super) fn last_event(&self) -> i64 {
+        self.events.last().map_or(self.begin, |(at, _)| *at)
+    }
+
     /// Returns when the first host has a stale crontab.
     pub(super) fn stale_span(&self) -> Option<Range<i64>> {
         self.events.iter().find_map(|(at, event)| match *event {
@@ -294,6 +300,11 @@ impl Job {
 
     /// docs/reference/run.md#the-default-ttl has this rule.
     pub(super) fn effective_ttl(&self) -> i64 {
+        // docs/reference/run.md#runs-that-may-overlap has this exception.
+        if self.is_shared {
+            return self.ttl.unwrap_or(5 * MINUTE);
+        }
+
         let halves = [self.wait, self.grace]
             .into_iter()
             .flatten()
@@ -343,6 +354,7 @@ impl Job {
             );
         }
         words.extend(self.at_most_once.then(|| "--at-most-once".to_owned()));
+        words.extend(self.is_shared.then(|| "--shared".to_owned()));
         words.extend(["--".to_owned(), format!("/opt/{}.sh", self.key)]);
         words
     }

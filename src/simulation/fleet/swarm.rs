@@ -13,6 +13,9 @@ const MONDAY: i64 = 1_805_673_600 * SECOND;
 
 const KEYS: [&str; 6] = ["report", "dump", "sync", "cleanup", "digest", "audit"];
 
+/// The `--timeout` of a job whose runs overlap, in periods.
+const OVERLAP_PERIODS: i64 = 4;
+
 type Feature = fn(&mut Draft);
 
 /// What a fleet may be like, each with its chance in percent. None of it is trouble.
@@ -91,6 +94,15 @@ const SITUATIONS: &[Feature] = &[
     Draft::overrun_maintenance,
 ];
 
+/// What may happen to a job whose runs overlap, beside the [`EVENTS`].
+const OVERLAP_SITUATIONS: &[Feature] = &[
+    Draft::lengthen_one_run,
+    Draft::fail_long_run,
+    Draft::interrupt_long_run,
+    Draft::delay_success,
+    |it| it.add_before_run(0, Event::NextRunHangs { job: 0 }),
+];
+
 struct Draft {
     scenario: Scenario,
     /// The due time around which things happen.
@@ -144,6 +156,34 @@ pub(super) fn draw_with_odd_host(seed: u64) -> Scenario {
         draft.lose_host();
     }
     draft.finish()
+}
+
+/// Draws a fleet whose job has `--shared`.
+pub(super) fn draw_with_overlap(seed: u64) -> Scenario {
+    let drafts = (seed << 8..).map(Draft::with_traits);
+    let mut suitable = drafts.filter(|it| it.period() <= HOUR && it.scenario.jobs.len() == 1);
+    let mut draft = suitable.next().expect("a fleet");
+    draft.allow_overlap();
+
+    draft.pick(OVERLAP_SITUATIONS)(&mut draft);
+    draft.add_events(draft.pick(&[0, 1, 1, 2]));
+    let mut scenario = draft.finish();
+    scenario.events.retain(|(_, event)| keeps_due_times(event));
+    // A run may hang until its timeout, and the lease of a dead host has to expire.
+    scenario.end += OVERLAP_PERIODS * scenario.jobs[0].period + 15 * MINUTE;
+    scenario
+}
+
+/// The rules for overlapping runs count due times, so all hosts and the store have to agree on those.
+fn keeps_due_times(event: &Event) -> bool {
+    !matches!(
+        event,
+        Event::WrongClock { .. }
+            | Event::NewZone { .. }
+            | Event::Move { .. }
+            | Event::Restore { .. }
+            | Event::Retire { .. }
+    )
 }
 
 impl Draft {
@@ -520,6 +560,63 @@ impl Draft {
         };
         self.add_at(at, length, block);
         self.add_at(at + length / 2, length, Event::StoreUnreachable { length });
+    }
+
+    /// Keeps only the options that go with `--shared`.
+    fn allow_overlap(&mut self) {
+        if self.period() < HOUR && self.pick(&[false, true]) {
+            self.job().fields = "* * * * *".to_owned();
+            self.job().period = MINUTE;
+            self.scenario.begin = self.focus - MINUTE * 5 / 2;
+        }
+
+        let (old, period) = (self.job().clone(), self.period());
+        *self.job() = Job {
+            key: old.key,
+            fields: old.fields,
+            period,
+            is_shared: true,
+            timeout: Some(OVERLAP_PERIODS * period),
+            preferred_hosts: old.preferred_hosts,
+            length: self.pick(&[5 * SECOND, 5 * SECOND, period * 3 / 2]),
+            is_mostly_idle: old.is_mostly_idle,
+            ..Job::default()
+        };
+        self.scenario.is_script = false;
+        if self.scenario.alert == AlertLine::None {
+            self.scenario.alert = AlertLine::AfterJobs;
+        }
+    }
+
+    /// The shortest of these runs ends before the next due time, but after it has counted as a success.
+    fn lengthen_one_run(&mut self) {
+        let length = self.period() * self.pick(&[8, 12, 25, 35]) / 10;
+        self.add_before_run(length, Event::NextRunTakes { job: 0, length });
+    }
+
+    fn fail_long_run(&mut self) {
+        self.lengthen_one_run();
+        self.fail_one_run();
+    }
+
+    fn interrupt_long_run(&mut self) {
+        self.lengthen_one_run();
+        let at = self.focus + self.period() * self.pick(&[5, 11, 23]) / 10;
+        let length = self.length();
+        let event = Event::HostsOff {
+            which: Hosts::Busy,
+            how: self.pick(&[PowerOff::Shutdown, PowerOff::Crash]),
+            length,
+            loses_files: false,
+        };
+        self.add_at(at, length, event);
+    }
+
+    /// The store goes down during a run, and costs later due times theirs.
+    fn delay_success(&mut self) {
+        let length = self.period() * self.pick(&[17, 27]) / 10;
+        let at = self.focus + 4 * SECOND;
+        self.add_at(at, length, Event::StoreUnreachable { length });
     }
 
     fn lose_reply(&mut self) {

@@ -16,6 +16,7 @@
 //! | `order.rs` | 7. A job runs on the first host in the order. |
 //! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
 //! | `hosts.rs` | 1, 3, 5 and 6: a stale or lost host gets its notice, and no other does |
+//! | `overlapping.rs` | 1, 2, 5 and 6, for a job with `--shared` |
 //! | `crontabs.rs` | 1 to 6, for crontabs with quirks and mistakes |
 
 mod critical;
@@ -23,6 +24,7 @@ mod crontabs;
 mod hosts;
 mod incidents;
 mod order;
+mod overlapping;
 mod quiet;
 mod repeats;
 mod reported;
@@ -48,6 +50,12 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
 
     for job in 0..scenario.jobs.len() {
         let truth = Truth::of(scenario, log, job);
+        // The other rules expect one run at a time.
+        if truth.job.is_shared {
+            overlapping::check(&truth, &mut violations);
+            continue;
+        }
+
         reported::check(&truth, &mut violations);
         required::check(&truth, &mut violations);
         repeats::check(&truth, &mut violations);
