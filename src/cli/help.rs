@@ -159,13 +159,18 @@ pub(crate) fn with_help(mut command: Command) -> Command {
 
 /// Adds the examples of a man page, and one line in place of the connection options.
 fn with_examples(command: Command, page: &str) -> Command {
-    command
+    let connects = command.get_arguments().any(is_connection_option);
+    let command = command
         .mut_args(|arg| {
             let is_hidden = is_connection_option(&arg);
             arg.hide_short_help(is_hidden).hide_long_help(is_hidden)
         })
-        .before_help(example_lines(page).join("\n"))
-        .after_help(CONNECTION)
+        .before_help(example_lines(page).join("\n"));
+    if connects {
+        command.after_help(CONNECTION)
+    } else {
+        command
+    }
 }
 
 /// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on. The
@@ -463,7 +468,12 @@ mod tests {
                 .find(|(name, _)| *name == command.get_name());
             let shown = text.map(|(_, text)| example_lines(text).join("\n"));
             let shown = shown.unwrap_or_default();
-            assert_eq!(shown.contains("\n    "), connects, "{command}: {shown}");
+            let needs_examples = connects || command.get_name() == "rerun";
+            assert_eq!(
+                shown.contains("\n    "),
+                needs_examples,
+                "{command}: {shown}"
+            );
         }
     }
 }

@@ -77,7 +77,7 @@ impl MysqlOptions {
             options.layer.files.push(Sourced::new(path, "option file"));
         }
         options.layer.warnings.extend(found.left_out);
-        options.layer.advice.extend(found.repeated);
+        options.layer.advice.extend(found.advice);
         Ok(options)
     }
 

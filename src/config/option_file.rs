@@ -47,9 +47,9 @@ pub struct Found {
     pub files: Vec<PathBuf>,
     /// Messages about ignored files.
     pub left_out: Vec<String>,
-    /// Messages about includes that have been read before, at least in part. Most likely they are
-    /// circular, and nothing is lost.
-    pub repeated: Vec<String>,
+    /// Messages about includes that are circular, or have a mistake in settings for other programs. Nothing
+    /// is lost, so they are not worth a mail at each start.
+    pub advice: Vec<String>,
     bytes_read: usize,
     /// The names of the groups whose settings the caller will use.
     used_groups: Vec<String>,
@@ -135,8 +135,8 @@ impl Found {
             Some(why) if self.used_groups_seen > used_groups_before => return Err(why),
             Some(why) => {
                 let warning = format!("an included option file is ignored: {why}");
-                if !self.left_out.contains(&warning) {
-                    self.left_out.push(warning);
+                if !self.advice.contains(&warning) {
+                    self.advice.push(warning);
                 }
             }
         }
@@ -258,7 +258,7 @@ impl Found {
             .iter()
             .any(|file| file.starts_with(expand_home(path)));
         let (how, messages) = if was_read {
-            ("is not read again", &mut self.repeated)
+            ("is not read again", &mut self.advice)
         } else {
             ("is ignored", &mut self.left_out)
         };
@@ -467,8 +467,8 @@ mod tests {
         ] {
             for directive in ["!includedir DIR", "!include DIR/included.cnf"] {
                 let found = read_with_included(directive, included).expect(included);
-                let [warning] = &found.left_out[..] else {
-                    panic!("{included}: {:?}", found.left_out);
+                let [warning] = &found.advice[..] else {
+                    panic!("{included}: {:?}", found.advice);
                 };
                 assert!(warning.contains("included.cnf, line 1: "), "{warning}");
                 assert_eq!(found.settings.last().expect("a setting").name, b"user");
@@ -512,7 +512,7 @@ mod tests {
         found.read_named(&file).expect("no fault");
         assert!(found.settings.is_empty());
         assert_eq!(found.left_out.len(), 1);
-        assert!(found.repeated.is_empty());
+        assert!(found.advice.is_empty());
     }
 
     #[test]
@@ -522,6 +522,6 @@ mod tests {
         fs::write(&file, format!("!include {}\n", file.display())).expect("a file");
         let mut found = Found::default();
         found.read_named(&file).expect("no fault");
-        assert_eq!((found.repeated.len(), found.left_out.len()), (1, 0));
+        assert_eq!((found.advice.len(), found.left_out.len()), (1, 0));
     }
 }

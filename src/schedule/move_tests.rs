@@ -185,7 +185,7 @@ fn declaring_the_new_time_again_changes_nothing() {
 }
 
 #[test]
-fn a_line_that_is_pasted_after_a_move_does_not_repeat_the_run_at_the_old_time() {
+fn a_late_start_after_a_move_does_not_repeat_the_run_at_the_old_time() {
     for status in [0, 1] {
         let mut job = Invoices::moved_to(6);
         job.status = status;
@@ -196,6 +196,7 @@ fn a_line_that_is_pasted_after_a_move_does_not_repeat_the_run_at_the_old_time() 
         let unfinished = job.key.state(minute).host_of_at_most_once_run();
         assert_eq!(unfinished.as_deref(), (status == 1).then_some("b"));
         for (host, trigger, is_allowed) in [
+            ("a", Trigger::Scheduler, false),
             ("a", Trigger::Terminal, false),
             ("b", Trigger::Terminal, false),
             ("b", Trigger::Forced, status == 1),

@@ -217,7 +217,7 @@ fn likely_mistakes_are_answered_with_the_right_command() {
         ("ls", "'status'"),
         ("logs", "'history'"),
         ("retry k", "\"Run it again\""),
-        ("RERUN k", "\"Run it again\""),
+        ("REDO k", "\"Run it again\""),
         ("crontab --uninstall", "--install --undo"),
         ("service", "'run --service'"),
         ("help services", "its service manager restarts it"),

@@ -74,9 +74,9 @@ impl Job {
             return false;
         }
 
-        // If invoices are moved from the 1st to the 5th on the 6th, a pasted line is for the 5th, when the job
-        // was never due.
-        if start.trigger.is_manual() && own.at.taken_as_store_time() < since {
+        // If invoices are moved from the 1st to the 5th on the 6th, a pasted line or a start at boot is for
+        // the 5th, when the job was never due.
+        if own.at.taken_as_store_time() < since {
             return true;
         }
 

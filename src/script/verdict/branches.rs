@@ -29,11 +29,16 @@ pub(super) fn works_only_after_success(script: &Outline<'_>, part: &AndOr<'_>) -
 }
 
 /// Returns whether a part begins with an `if` or a test that asks whether `$?` is 0, and does no more
-/// about another status than send a message.
+/// about another status than send a message. If a success exits or sets a variable, the rest of the script
+/// may be the retry or the fallback.
 pub(super) fn only_asks_for_success(script: &Outline<'_>, part: &AndOr<'_>) -> bool {
+    let steers_script = |end: usize| {
+        let mut on_success = part.tokens.iter().take_while(|it| it.span.end <= end);
+        on_success.any(|word| is_reserved(word, "exit") || word.is_assignment())
+    };
     let first = script.steps_in(part.tokens).first();
     first.is_some_and(|step| compares_with_0(step, "?"))
-        && skipped_by_failure(script, part, "?").is_some()
+        && skipped_by_failure(script, part, "?").is_some_and(|end| !steers_script(end))
         && !is_judgement(script, part, "?")
 }
 

@@ -198,6 +198,9 @@ fn a_test_for_0_on_a_later_line_does_not_excuse_a_step_that_replaces_a_file() {
         a >/dev/null 2>f¶if [ $? -eq 0 ]; then b; fi       =>
         a >f¶if [ $? -eq 0 ]; then b; else c; fi¶d         => b c
         a >f¶if [ $? -ne 0 ]; then echo failed; fi         =>
+        a >f¶if [ $? -eq 0 ]; then exit 0; fi¶b >f         =>
+        a >f¶[ $? -eq 0 ] && exit 0¶b >f                   =>
+        a >f¶if [ $? -eq 0 ]; then up=yes; fi              =>
         a >f¶case $? in 0) b;; esac                        =>
         a >f || b¶if [ $? -eq 0 ]; then c; fi              =>
         a >f¶echo $?                                       =>";
@@ -349,6 +352,8 @@ fn a_loop_deals_with_the_failures_that_end_it_or_make_it_try_again() {
         while a | b; do c; done                        => c
         until a | b; do c; done                        => a c
         while¶! a | b; do c; done                      => a c
+        while [ $i -lt 3 ] && ! a | b; do c; done      => a c
+        while a | b; [ $? -ne 0 ]; do c; done          => a c
         a; while [ $? -ne 0 ]; do b; done; c           => b
         a | b; until [ $? = 0 ]; do sleep 1; done; c   => a
         a; while [ -e x ] && [ $? = 1 ]; do :; done    => a";

@@ -10,6 +10,7 @@ use crate::recipes::{
 use crate::support::dblock::{Dblock, Output};
 use crate::support::faketime::FalseClock;
 use crate::support::fleet::BERLIN;
+use crate::support::host_names::may_name_hosts;
 use crate::support::jobs::quoted;
 
 const PAGE: &str = include_str!("../../../docs/at-most-once.md");
@@ -132,7 +133,14 @@ fn an_interrupted_run_is_resolved_or_repeated_and_the_history_says_by_whom() {
     let [resolve, repeat] = recipe_in(PAGE, "After an interruption")[..] else {
         panic!("the page has other steps than this test knows");
     };
+    if !may_name_hosts() {
+        return;
+    }
     let site = Site::with_entry();
+    let as_root = format!("{OWN_SPOOL} && cat installed >>$SPOOL && exec \"$@\"");
+    let sudo =
+        format!("#!/bin/sh\nexec unshare --map-root-user --mount sh -c '{as_root}' - \"$@\"");
+    site.host.program("sudo", &sudo);
 
     for (day, commands) in [("2027-01-01", resolve), ("2027-02-01", repeat)] {
         site.at(&format!("{day} 06:00")).interrupt(&site.entry());

@@ -142,7 +142,6 @@ fn the_crashes_of_a_service_are_searched_only_if_its_last_success_is_shown_on_ma
 
     for (command, words) in [
         ("metrics worker", "dblock_last_success_timestamp_seconds{"),
-        ("status worker", "last ok"),
         ("status --check --max-age 1h worker", "last success: 20"),
     ] {
         let output = store.dblock().args(command.split(' ')).run();

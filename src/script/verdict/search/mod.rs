@@ -517,9 +517,15 @@ fn is_loop(sections: &[Section<'_>]) -> bool {
     sections.iter().any(|it| it.kind == SectionKind::LoopBody)
 }
 
-/// Returns whether a loop is an `until` or a `while !`.
+/// Returns whether a loop goes on until its condition's command succeeds: `until`, `while [ … ] && ! job`, or
+/// `while job; [ $? -ne 0 ]`.
 fn waits_for_success(keyword: &ShellToken, condition: &Section<'_>) -> bool {
-    is_reserved(keyword, "until") || is_reserved(&condition.tokens[0], "!")
+    let list = syntax::parse(condition.tokens).unwrap_or_default();
+    let mut pipelines = list.iter().flat_map(|and_or| &and_or.pipelines);
+    is_reserved(keyword, "until")
+        || is_reserved(&condition.tokens[0], "!")
+        || pipelines.next_back().is_some_and(|last| last.is_negated())
+        || tests_status(condition)
 }
 
 /// Returns whether a section is a condition that reads `$?`. A body that does may go on to other work.
