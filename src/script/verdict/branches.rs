@@ -34,7 +34,9 @@ pub(super) fn works_only_after_success(script: &Outline<'_>, part: &AndOr<'_>) -
 pub(super) fn only_asks_for_success(script: &Outline<'_>, part: &AndOr<'_>) -> bool {
     let steers_script = |end: usize| {
         let mut on_success = part.tokens.iter().take_while(|it| it.span.end <= end);
-        on_success.any(|word| is_reserved(word, "exit") || word.is_assignment())
+        on_success.any(|word| {
+            is_reserved(word, "exit") || (word.is_assignment() && !word.text.starts_with('='))
+        })
     };
     let first = script.steps_in(part.tokens).first();
     first.is_some_and(|step| compares_with_0(step, "?"))

@@ -353,7 +353,8 @@ fn a_loop_deals_with_the_failures_that_end_it_or_make_it_try_again() {
         until a | b; do c; done                        => a c
         while¶! a | b; do c; done                      => a c
         while [ $i -lt 3 ] && ! a | b; do c; done      => a c
-        while a | b; [ $? -ne 0 ]; do c; done          => a c
+        while a | b; [ $? -ne 0 ]; do c; done          => a b c
+        while a | b; [ $? -eq 0 ]; do c; done          => c
         a; while [ $? -ne 0 ]; do b; done; c           => b
         a | b; until [ $? = 0 ]; do sleep 1; done; c   => a
         a; while [ -e x ] && [ $? = 1 ]; do :; done    => a";

@@ -255,11 +255,20 @@ fn a_mistake_in_an_included_file_stops_a_job_only_if_dblock_reads_one_of_its_gro
 
     for (group, status) in [("mysqld", 0), ("client", 78), ("dblock_test", 78)] {
         write("tuning.cnf", &format!("max_connections=500\n[{group}]\n"));
-        let run = store.run("k").env("HOME", home.path());
-        run.args(["--defaults-file=~/main", "--defaults-group-suffix=_test"])
-            .job("true")
-            .run()
-            .code(status)
-            .one_line(&["tuning.cnf, line 1: an option precedes"]);
+        let run = |options: &[&str]| {
+            let run = store.run("k").env("HOME", home.path()).args(options);
+            run.args(["--defaults-file=~/main", "--defaults-group-suffix=_test"])
+                .job("true")
+                .run()
+                .code(status)
+        };
+        let words = ["tuning.cnf, line 1: an option precedes"];
+        if status == 0 {
+            // Cron would mail the warning at each start.
+            run(&[]).quiet();
+            run(&["--verbose"]).says(&words);
+        } else {
+            run(&[]).one_line(&words);
+        }
     }
 }

@@ -5,7 +5,8 @@ use std::fs;
 use nix::sys::signal::Signal::SIGTERM;
 
 use crate::recipes::{
-    Host, configuration_in, cron_command, inline_code, recipe, recipe_in, taking_proposals,
+    Host, OWN_SPOOL, configuration_in, cron_command, inline_code, recipe, recipe_in,
+    taking_proposals,
 };
 use crate::support::dblock::{Dblock, Output};
 use crate::support::faketime::FalseClock;

@@ -525,7 +525,11 @@ fn waits_for_success(keyword: &ShellToken, condition: &Section<'_>) -> bool {
     is_reserved(keyword, "until")
         || is_reserved(&condition.tokens[0], "!")
         || pipelines.next_back().is_some_and(|last| last.is_negated())
-        || tests_status(condition)
+        || (tests_status(condition)
+            && condition
+                .tokens
+                .iter()
+                .any(|it| it.text == "-ne" || it.text == "!="))
 }
 
 /// Returns whether a section is a condition that reads `$?`. A body that does may go on to other work.
