@@ -40,6 +40,8 @@ struct Site {
     // The hosts come first, so that they are gone before their store is.
     hosts: Vec<CronHost>,
     store: TestStore<'static>,
+    /// The hosts' names, with commas between them.
+    names: String,
 }
 
 impl Site {
@@ -72,7 +74,12 @@ impl Site {
             );
             hosts.push(host);
         }
-        Some(Self { hosts, store })
+        let names = names.join(",");
+        Some(Self {
+            hosts,
+            store,
+            names,
+        })
     }
 
     /// Returns the blocks of a recipe, with this site's store and with every entry due each minute.
@@ -90,7 +97,8 @@ impl Site {
     /// Returns the variables of this environment, for Ansible and for Hiera.
     fn variables(&self) -> String {
         let url = self.store.url();
-        format!("dblock_url: '{url}'\ndblock_password: '{PASSWORD}'\n")
+        let hosts = &self.names;
+        format!("dblock_url: '{url}'\ndblock_prefer: '{hosts}'\ndblock_password: '{PASSWORD}'\n")
     }
 
     fn prepare_ansible(&self) {
@@ -180,6 +188,13 @@ impl Site {
         assert_eq!(distinct.len(), runs.lines().count(), "{runs}");
     }
 
+    /// Fails unless the crontab that a command prints keeps new jobs together, on each host.
+    #[track_caller]
+    fn assert_prefers_its_hosts(&self, command: &str) {
+        let line = format!("DBLOCK_PREFER={}", self.names);
+        self.run("root", &format!("{command} | grep -x {line}"));
+    }
+
     /// Fails unless the cron of each host has been at work.
     #[track_caller]
     fn assert_both_crons_ran(&self) {
@@ -216,6 +231,7 @@ fn slow_ansible() {
         );
     }
 
+    site.assert_prefers_its_hosts("cat /etc/cron.d/app");
     site.assert_runs_once_and_reports("report.sh", "report: FAILING");
     staging.assert_runs_once_and_reports("report.sh", "report: FAILING");
     site.assert_both_crons_ran();
@@ -246,6 +262,7 @@ fn slow_puppet() {
     let manifest = site.recipe("Puppet").remove(0);
 
     deploy(&manifest);
+    site.assert_prefers_its_hosts("cat /etc/cron.d/dblock-report");
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");
@@ -289,6 +306,7 @@ fn slow_whenever() {
 
     // The alerts have to reach cron's mail even if the application logs its jobs' output.
     deploy(&format!("set :output, '/tmp/app.log'\n{schedule}"));
+    site.assert_prefers_its_hosts("crontab -u deploy -l");
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");

@@ -7,6 +7,7 @@ mod by_hand;
 mod ci;
 mod dashboard;
 mod deploying;
+mod dump_and_copy;
 mod morning;
 mod moving;
 mod pipelines;
@@ -28,7 +29,7 @@ use tempfile::TempDir;
 
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, search_path};
-use crate::support::faketime::FalseClock;
+use crate::support::ports::free_port;
 use crate::support::pty::{DASH, Terminal};
 use crate::support::server::Server;
 use crate::support::store::TestStore;
@@ -670,6 +671,47 @@ fn three_licences_for_everybody() {
 }
 
 #[test]
+fn three_customers_are_imported_at_once_and_none_of_them_twice() {
+    let host = Host::with(TestStore::on_one_server(), &[]);
+    let gate = host.store.gate();
+    host.program("import.sh", &format!("echo started; {}", gate.wait()));
+    let command = recipe("A lock for each customer")[0];
+    let start = |customer| host.call(command).env("CUSTOMER", customer).start();
+    let start_job = |customer| {
+        let mut import = start(customer);
+        import.lines(1);
+        import
+    };
+
+    let mut imports = vec![start_job("a"), start("a")];
+    host.wait_for_waiters("import-a", 1);
+    imports.extend([start_job("b"), start_job("c"), start("d")]);
+    host.wait_for_waiters("imports", 1);
+    assert_eq!(host.calls(), "import.sh a\nimport.sh b\nimport.sh c\n");
+
+    gate.open();
+    for import in imports {
+        import.wait().code(0);
+    }
+    assert_eq!(host.calls().lines().count(), 5);
+}
+
+#[test]
+fn while_the_store_is_down_only_the_switch_deploys() {
+    let host = Host::with(TestStore::on_one_server(), &["deploy.sh"]);
+    let closed = host.store.database().url_at(free_port());
+    let pipeline = || host.call(recipe("Deploy while the store is down")[0]);
+
+    pipeline().env("DBLOCK_URL", &closed).run().code(69);
+    assert_eq!(host.calls(), "");
+
+    let with_switch = pipeline().env("WITHOUT_LOCK", "yes");
+    with_switch.env("DBLOCK_URL", &closed).run().code(0);
+    pipeline().run().code(0);
+    assert_eq!(host.calls(), "deploy.sh \n".repeat(2));
+}
+
+#[test]
 fn a_write_that_no_old_holder_can_undo() {
     let database = Database::new(Server::alone());
     let name = database.name();
@@ -746,52 +788,6 @@ fn a_job_on_another_host() {
     host.call(recipe("A job on another host")[0]).run().code(0);
     let calls = host.calls();
     assert!(calls.ends_with("\nreport.sh \n"), "{calls}");
-}
-
-#[test]
-fn a_job_that_needs_another_to_have_succeeded() {
-    let lines = recipe("A job that needs another")[0].replace("/opt/", "");
-    // The test starts each job several times for one due time.
-    let lines = lines.replace(" --key ", " --tries 3 --key ");
-    let commands = Vec::from_iter(lines.lines().map(cron_command));
-    let [dump, copy] = &commands[..] else {
-        panic!("two lines are expected");
-    };
-    let host = Host::new(&["copy.sh"]);
-    host.call(copy).run().code(2);
-    host.program("dump.sh", "exit 1");
-    host.call(dump).run().code(1);
-    host.call(copy).run().code(2);
-    assert_eq!(host.calls(), "dump.sh \n");
-
-    host.program("dump.sh", "");
-    host.call(dump).run().code(0);
-    host.call(copy).run().code(0);
-    assert_eq!(host.calls(), "dump.sh \ndump.sh \ncopy.sh \n");
-}
-
-#[test]
-fn a_dump_that_was_made_up_last_evening_does_not_hide_tonights_failure() {
-    let lines = recipe("A job that needs another")[0].replace("/opt/", "");
-    let commands: Vec<_> = lines.lines().map(cron_command).collect();
-    let [dump, copy] = &commands[..] else {
-        panic!("two lines are expected");
-    };
-    let (host, clock) = (Host::new(&["dump.sh", "copy.sh"]), FalseClock::new());
-    let run_at = |time: &str, command: &str| {
-        let moment: jiff::Timestamp = time.parse().expect("a time");
-        clock.set_to(moment.as_second());
-        let call = host.call(command).env("TZ", "UTC");
-        clock.on_the_host_of(call).run()
-    };
-
-    let by_hand = dump.replace(" --key ", " --trigger manual --key ");
-    run_at("2021-01-07T20:00:00Z", &by_hand).code(0);
-    host.program("dump.sh", "exit 1");
-    run_at("2021-01-08T02:00:01Z", dump).code(1);
-
-    run_at("2021-01-08T03:00:01Z", copy).code(2);
-    assert_eq!(host.calls(), "dump.sh \ndump.sh \n");
 }
 
 #[test]

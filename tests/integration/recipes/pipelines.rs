@@ -138,40 +138,46 @@ fn two_versions_do_not_migrate_at_once() {
     assert_eq!(host.calls().matches("migrate").count(), 2);
 }
 
+/// `CREATE INDEX CONCURRENTLY` waits for all older snapshots, so it deadlocks with a session that holds
+/// one while it waits for the lock.
 #[test]
-fn next_migration_waits_for_the_statement_of_a_killed_one_with_postgres() {
+fn next_migration_lets_a_killed_one_finish_its_index_with_postgres() {
     let (host, database) = (Host::new(&[]), Database::new(Postgres::shared()));
     let psql = Postgres::program("psql");
     let login = format!("exec {} {} \"$@\"", psql.display(), database.url());
     host.program("psql", &format!("PGPASSWORD='{PASSWORD}' {login}"));
-    // The statement lasts until the test lets it go.
-    let mut gate = database.connect();
-    gate.query("SELECT pg_advisory_lock(2)");
-    fs::write(
-        host.programs.join("migration.sql"),
-        "SELECT pg_advisory_lock(2)",
-    )
-    .expect("a file");
+    database.query(&format!(
+        "CREATE TABLE orders (id int); ALTER TABLE orders OWNER TO {0}; GRANT CREATE ON SCHEMA public TO {0}",
+        database.user()
+    ));
+    let migration = "CREATE INDEX CONCURRENTLY IF NOT EXISTS by_id ON orders (id)";
+    fs::write(host.programs.join("migration.sql"), migration).expect("a file");
+    // The index is not built until this transaction ends.
+    let mut writer = database.connect();
+    writer.query("BEGIN; INSERT INTO orders VALUES (1)");
     let line = line("A migration that").replace("dblock run", "exec dblock run --ttl 1h");
-    let await_sessions = |expected: &[&str]| {
-        wait::until("the sessions to wait", || {
-            let locks = database.query(
-                "SELECT objid FROM pg_locks JOIN pg_database ON database = oid \
-                 WHERE datname = current_database() AND NOT granted ORDER BY 1",
-            );
-            wait::check(locks.concat() == expected, format!("{locks:?}"))
+    let await_statement = |pattern: &str| {
+        wait::until("a session to wait", || {
+            let sessions = database.query(&format!(
+                "SELECT pid FROM pg_stat_activity WHERE datname = current_database() \
+                 AND wait_event_type IN ('Lock', 'Timeout') AND query LIKE '{pattern}'"
+            ));
+            wait::check(sessions.len() == 1, format!("{pattern}: {sessions:?}"))
         });
     };
 
     let first = host.call(&line).start();
-    await_sessions(&["2"]);
+    await_statement("CREATE INDEX%");
     first.signal(SIGKILL);
     first.wait();
     host.store.expire("migrate-");
     let second = host.call(&line).start();
-    await_sessions(&["1", "2"]);
-    drop(gate);
+    await_statement("%advisory_lock%");
+    writer.query("COMMIT");
+
     second.wait().code(0);
+    let valid = "SELECT count(*) FROM pg_index WHERE indexrelid = 'by_id'::regclass AND indisvalid";
+    assert_eq!(database.query(valid), [["1"]]);
 }
 
 #[test]

@@ -94,7 +94,9 @@ impl Site {
             .run()
             .code(0);
 
-        let entries = crontab.lines().filter(|line| !line.starts_with("MAILTO="));
+        let entries = crontab
+            .lines()
+            .filter(|line| !line.starts_with(char::is_uppercase));
         entries.map(cron_command).collect()
     }
 
@@ -416,4 +418,47 @@ fn a_dump_that_has_failed_or_is_empty_is_not_uploaded() {
             .code(status)
             .stdout(uploaded);
     }
+}
+
+#[test]
+fn the_entries_for_a_dump_and_its_copy_pass_the_check() {
+    let Some(site) = Site::with_lock_file() else {
+        return;
+    };
+    let entries = site.install_crontab(recipe("A job that needs another")[0]);
+    assert_eq!(entries.len(), 2);
+}
+
+/// Kubernetes gives a new volume to root. With `fsGroup`, it lets that group write there, and adds the
+/// container's user to it. Each Pod has a new /tmp.
+#[test]
+fn the_cron_job_for_alerts_reports_an_outage_once_from_an_image_without_root() {
+    let Some(site) = Site::with_server() else {
+        return;
+    };
+    let manifest = recipe_in(ALERTS, "Kubernetes")[0];
+    let value = |name: &str| {
+        let (_, rest) = manifest.split_once(name).expect(name);
+        rest.split('}').next().expect("a value")
+    };
+    let (group, state) = (value("fsGroup: "), value("XDG_STATE_HOME, value: "));
+    let volume = format!("install -d -m 2775 -g {group} /srv{state}");
+    site.host.shell("root", &volume).run().code(0);
+    let tell = "sed -n 's/.*\"event\": *\"\\([a-z-]*\\)\".*/\\1/p' \"$DBLOCK_JSON_FILE\" >>/run/shared/log";
+    site.program("/usr/bin/tell-slack", tell);
+
+    let pod = format!(
+        "tmp=$(mktemp -d) && chmod 1777 $tmp && read -r password && \
+         setpriv --reuid 4242 --regid 4242 --groups {group} env -i PATH=/usr/bin:/bin TMPDIR=$tmp \
+         XDG_STATE_HOME=/srv{state} DBLOCK_PASSWORD=$password dblock alert --name slack --command tell-slack"
+    );
+    // A refused login is an outage that dblock reports without waiting for a minute.
+    for password in [PASSWORD, "wrong", "wrong", PASSWORD] {
+        let start = site.host.shell("root", &pod);
+        start.stdin(&format!("{password}\n")).run().code(0);
+    }
+    assert_eq!(
+        site.take_log(),
+        "tell-slack\nstore-down\ntell-slack\nstore-up\n"
+    );
 }
