@@ -307,7 +307,7 @@ fn run_trial_with_probe(
                  'dblock init --print-sql' shows the required tables and privileges",
                 concat!(
                     "fix any other problems in this report first;\n",
-                    guide!("stores"),
+                    guide!("reference/stores"),
                     " lists the requirements for each store"
                 ),
             ),

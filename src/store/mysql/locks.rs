@@ -120,7 +120,7 @@ impl LockTable for ReconnectingClient {
 
     /// The form with SELECT raises the server's token counter even if the slot has a row, and
     /// then writes nothing to the binary log. The price is InnoDB's table lock for the counter,
-    /// which MariaDB takes by default: see "Connections" in docs/mysql.md.
+    /// which MariaDB takes by default: see "Connections" in docs/reference/mysql.md.
     fn insert_if_absent_sql(row: Vec<Assignment>) -> String {
         let (names, values): (Vec<_>, Vec<_>) = row.into_iter().unzip();
         let names = names.join(",");

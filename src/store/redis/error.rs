@@ -34,7 +34,7 @@ const MEANINGS: &[KnownRefusal] = &[
         "rejected the user name or password: check "),
     ("NOPERM|ACL failure|user executing the script", Denied,
         concat!("does not allow this account to use a command or key that dblock needs: run the \
-            ACL SETUSER command shown in ", guide!("stores"))),
+            ACL SETUSER command shown in ", guide!("reference/stores"))),
     ("MOVED|ASK |CROSSSLOT|CLUSTERDOWN|cluster mode", Denied,
         "belongs to a Redis Cluster, which dblock does not support: use a single server"),
     ("DB index", Denied, "has no database with the requested number: correct the database number \

@@ -308,7 +308,7 @@ fn invalid_variable_is_an_error() {
 
 /// Returns the document's code blocks in one language.
 fn blocks(language: &str) -> Vec<String> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/fencing.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/fencing.md");
     let text = fs::read_to_string(path).expect("the document is there");
     let blocks = text.split("```").skip(1).step_by(2);
     let own = blocks.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'));

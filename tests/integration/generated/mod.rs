@@ -14,6 +14,7 @@ use clap_complete::Shell;
 
 pub(crate) use self::reference::anchor;
 use self::source::{pages, statuses_of};
+use crate::manual::pages_in;
 use crate::support::dblock::Dblock;
 use dblock::internal::exit::TABLE;
 
@@ -55,16 +56,18 @@ fn man_pages_and_reference() {
         check(path, content);
     }
 
-    for folder in [man_folder, reference_folder] {
-        for entry in fs::read_dir(folder).expect("the folder is there") {
-            let path = entry.expect("an entry").path();
-            let is_generated = files.iter().any(|(known, _)| *known == path);
-            assert!(
-                is_generated || path.is_dir(),
-                "{} is left over",
-                path.display()
-            );
-        }
+    let man_pages = fs::read_dir(man_folder).expect("the folder is there");
+    let man_pages = man_pages.map(|entry| entry.expect("an entry").path());
+    // The reference also has pages that are written by hand, which lack the notice.
+    let reference_pages = pages_in("docs/reference")
+        .filter_map(|(path, text)| text.starts_with(reference::NOTICE).then_some(path));
+    for path in man_pages.chain(reference_pages) {
+        let is_generated = files.iter().any(|(known, _)| *known == path);
+        assert!(
+            is_generated || path.is_dir(),
+            "{} is left over",
+            path.display()
+        );
     }
 }
 

@@ -3,14 +3,15 @@
 use clap::{Arg, Command};
 
 use super::source::{Block, Page, Span, common_options, is_common, spans};
+use crate::manual::pages_in;
 
-const NOTICE: &str =
+pub(super) const NOTICE: &str =
     "<!-- Generated from src/cli and man/sections by `BLESS=1 tests/run generated`. -->";
 
 const INTRODUCTION: &str = "\
 # Reference
 
-These pages have the same text as the man pages. [The manual](../README.md) has the guides.
+The pages on commands have the same text as the man pages. [The manual](../README.md) has the guides.
 
 | to look up | see |
 |---|---|
@@ -49,7 +50,20 @@ pub(super) fn file_name(page: &str) -> String {
 
 pub(super) fn index(pages: &[Page]) -> String {
     let commands = table_of_commands(pages.iter());
-    format!("{NOTICE}\n\n{INTRODUCTION}\n## Commands\n\n{commands}\n")
+    let topics = list_of_written_pages();
+    format!("{NOTICE}\n\n{INTRODUCTION}\n## Commands\n\n{commands}\n\n## Topics\n\n{topics}\n")
+}
+
+/// Lists the pages of the folder that are not generated, by their titles.
+fn list_of_written_pages() -> String {
+    let written = pages_in("docs/reference").filter(|(_, text)| !text.starts_with(NOTICE));
+    let mut items = Vec::from_iter(written.map(|(path, text)| {
+        let title = text.lines().find_map(|line| line.strip_prefix("# "));
+        let file = path.file_name().expect("a name").display();
+        format!("- [{}]({file})", title.expect("a title"))
+    }));
+    items.sort();
+    items.join("\n")
 }
 
 /// Unlike a man page, this has its examples before the options: most readers need no more.
@@ -275,7 +289,10 @@ fn bold(words: &str, all: &[Page]) -> String {
     {
         link_to(page)
     } else if let Some(guide) = words.strip_prefix("/usr/share/doc/dblock/docs/") {
-        format!("[{guide}](../{guide})")
+        match guide.strip_prefix("reference/") {
+            Some(neighbour) => format!("[{neighbour}]({neighbour})"),
+            None => format!("[{guide}](../{guide})"),
+        }
     } else if EMPHASISED.contains(&words) {
         format!("*{words}*")
     } else {

@@ -1,4 +1,4 @@
-//! A job that checks its token at each write, as in `docs/fencing.md`, with a holder that is
+//! A job that checks its token at each write, as in `docs/reference/fencing.md`, with a holder that is
 //! stopped for longer than its lease.
 
 use mysql::prelude::Queryable as _;

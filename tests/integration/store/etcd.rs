@@ -176,11 +176,11 @@ fn administer(server: &Etcd, commands: &str) {
     assert!(output.status.success(), "{commands}: {printed}");
 }
 
-/// The privileges are those of `docs/stores.md`.
+/// The privileges are those of `docs/reference/stores.md`.
 #[test]
 fn timing_an_account_with_few_rights_is_enough() {
     let (server, files) = (Etcd::start(&[]), cleanup::directory());
-    let page = include_str!("../../../docs/stores.md");
+    let page = include_str!("../../../docs/reference/stores.md");
     let rights = page.lines().filter(|line| line.starts_with("etcdctl "));
     let rights = rights.collect::<Vec<_>>().join("\n");
     administer(&server, &rights.replace("PASSWORD", PASSWORD));

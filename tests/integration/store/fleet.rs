@@ -132,7 +132,7 @@ fn a_thousand_jobs(
 }
 
 /// With the default settings, a thousand starts at once queue for the auto-increment lock until the
-/// connections run out, and some give up: see docs/mysql.md. So these come in smaller bursts.
+/// connections run out, and some give up: see docs/reference/mysql.md. So these come in smaller bursts.
 #[test]
 #[ignore = "takes minutes, and tests/soak runs it"]
 fn a_thousand_jobs_run_on_one_mariadb() {

@@ -201,7 +201,7 @@ impl Job<'_> {
                 call.number, before.number
             )),
             (first, second) if !first.may_run_beside(second) => {
-                // Such a grant has no row in common with the others: see `--slots` in docs/fencing.md.
+                // Such a grant has no row in common with the others: see `--slots` in docs/reference/fencing.md.
                 let has_own_row = |job: &Self| job.call.user == User::Slots && job.slot > 0;
                 let is_exempt = is_mysql && (has_own_row(self) || has_own_row(earlier));
                 let has_fallen = !is_exempt && self.token <= earlier.token;

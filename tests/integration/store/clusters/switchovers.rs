@@ -33,7 +33,7 @@ fn assert_job_survives(pair: &Pair, store: &TestStore<'_>, url: &str, name: &Pro
         });
     };
     wait_for(&format!("COUNT(*)=1 FROM {database}.dblock_waiter"));
-    // The switchover falls between two renewals, as docs/mysql.md requires of a lone name.
+    // The switchover falls between two renewals, as docs/reference/mysql.md requires of a lone name.
     wait_for(&format!("MAX(renewals)>=1 FROM {database}.dblock_lock"));
     pair.switch_over();
     name.lead_to(pair.primary().port());

@@ -22,7 +22,7 @@ fn cluster_settings() -> serde_json::Value {
         "postgresql": {"use_pg_rewind": true},
     });
 
-    let manual = include_str!("../../../../docs/postgres.md");
+    let manual = include_str!("../../../../docs/reference/postgres.md");
     let mut lines = manual.lines();
     let command = lines.find_map(|line| line.strip_prefix("patronictl edit-config "));
     for word in command.expect("the manual's command").split(' ') {

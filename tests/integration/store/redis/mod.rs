@@ -323,11 +323,11 @@ fn waiters_are_woken_in_the_order_of_their_arrival() {
     assert_eq!(order, "1\n2\n3\n4\n");
 }
 
-/// The privileges are those of `docs/stores.md`.
+/// The privileges are those of `docs/reference/stores.md`.
 #[test]
 fn an_account_with_few_rights_is_enough() {
     let server = Redis::start(&[]);
-    let page = include_str!("../../../../docs/stores.md");
+    let page = include_str!("../../../../docs/reference/stores.md");
     let rights = page.lines().find(|line| line.starts_with("ACL SETUSER"));
     let rights = rights.expect("the page has the command");
     let () = server.ask(&rights.replace("PASSWORD", PASSWORD));
