@@ -298,9 +298,9 @@ impl Job {
         }
     }
 
-    /// docs/reference/run.md#the-default-ttl has this rule.
+    /// docs/reference/run-schedules.md#the-default-ttl has this rule.
     pub(super) fn effective_ttl(&self) -> i64 {
-        // docs/reference/run.md#runs-that-may-overlap has this exception.
+        // docs/reference/run-schedules.md#runs-that-may-overlap has this exception.
         if self.is_shared {
             return self.ttl.unwrap_or(5 * MINUTE);
         }

@@ -4,6 +4,7 @@
 mod man;
 mod reference;
 mod source;
+mod topics;
 
 use std::collections::BTreeSet;
 use std::env;
@@ -13,7 +14,8 @@ use std::path::Path;
 use clap_complete::Shell;
 
 pub(crate) use self::reference::anchor;
-use self::source::{pages, statuses_of};
+use self::source::{is_common, pages, statuses_of};
+use self::topics::TOPICS;
 use crate::manual::pages_in;
 use crate::support::dblock::Dblock;
 use dblock::internal::exit::TABLE;
@@ -51,6 +53,10 @@ fn man_pages_and_reference() {
             reference::page(page, &pages),
         ));
     }
+    for topic in &TOPICS {
+        let text = reference::topic(topic, &pages);
+        files.push((reference_folder.join(topic.file), text));
+    }
 
     for (path, content) in &files {
         check(path, content);
@@ -74,6 +80,7 @@ fn man_pages_and_reference() {
 #[test]
 fn each_option_of_each_help_has_one_anchor_in_the_reference() {
     let pages = pages();
+    let main_page = reference::page(&pages[0], &pages);
     let mut checked = 0;
     for page in &pages {
         let text = reference::page(page, &pages);
@@ -88,7 +95,13 @@ fn each_option_of_each_help_has_one_anchor_in_the_reference() {
             .filter_map(|line| line.get(5..)?.strip_prefix(" --"))
         {
             let name = line.split([' ', '[']).next().unwrap_or_default();
-            let anchors = text.matches(&format!("<a id=\"--{name}\">")).count();
+            let id = format!("<a id=\"--{name}\">");
+            // The page of `dblock` itself has `--help` and the common options.
+            let mut options = page.command.get_arguments();
+            let is_on_main_page =
+                name == "help" || options.any(|it| it.get_long() == Some(name) && is_common(it));
+            let home = if is_on_main_page { &main_page } else { &text };
+            let anchors = home.matches(&id).count();
             assert_eq!(anchors, 1, "{} --{name}", page.name);
             checked += 1;
         }
@@ -117,6 +130,14 @@ fn each_reference_page_has_its_description_and_an_example_before_its_options() {
         // The details belong after the options.
         let words = description.split_whitespace().count();
         assert!(words < 200, "{name} opens with {words} words");
+    }
+}
+
+#[test]
+fn no_page_of_the_reference_has_more_than_5000_words() {
+    for (path, text) in pages_in("docs/reference") {
+        let words = text.split_whitespace().count();
+        assert!(words <= 5000, "{} has {words} words", path.display());
     }
 }
 

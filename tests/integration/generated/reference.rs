@@ -2,7 +2,8 @@
 
 use clap::{Arg, Command};
 
-use super::source::{Block, Page, Span, common_options, is_common, spans};
+use super::source::{Block, Page, Span, common_options, is_common, shared_statuses_of, spans};
+use super::topics::{TOPICS, Topic, topics_of};
 use crate::manual::pages_in;
 
 pub(super) const NOTICE: &str =
@@ -16,13 +17,16 @@ The pages on commands have the same text as the man pages. [The manual](../READM
 | to look up | see |
 |---|---|
 | a setting of `config.toml` | [configuration file](dblock.md#configuration-file) |
-| a URL and its parameters | [where the lock lives](dblock.md#where-the-lock-lives) |
+| a URL and its parameters | [where the lock lives](connections.md#where-the-lock-lives) |
 | an environment variable | those that [dblock reads](dblock.md#environment), those of [a job](run.md#job-environment) and of [a hook](run.md#hooks) |
 | a JSON field | [status](status.md#json), [history](history.md#json), [alert](alert.md#the-command), [doctor](doctor.md#json), [acquire](acquire.md#output), [a run's report](run.md#report), [log lines](dblock.md#messages) |
 | a metric for Prometheus | [metrics](metrics.md#metrics) |
 | a limit | [size limits](dblock.md#size-limits), [the guarantee's limits](dblock.md#guarantee-and-limits) |
 | an exit status | [exit status](dblock.md#exit-status) |
 ";
+
+/// A shorter page needs no list of its sections.
+const MOST_WORDS_WITHOUT_CONTENTS: usize = 1000;
 
 /// The words in titles that keep their capitals.
 const PROPER_NAMES: [&str; 4] = ["JSON", "MySQL", "PostgreSQL", "SQL"];
@@ -48,46 +52,86 @@ pub(super) fn file_name(page: &str) -> String {
     format!("{}.md", page.trim_start_matches("dblock-"))
 }
 
-pub(super) fn index(pages: &[Page]) -> String {
-    let commands = table_of_commands(pages.iter());
-    let topics = list_of_written_pages();
-    format!("{NOTICE}\n\n{INTRODUCTION}\n## Commands\n\n{commands}\n\n## Topics\n\n{topics}\n")
+/// Returns the file that has a section of a man page.
+fn file_with(title: &str, page: &Page) -> String {
+    let topic = topics_of(&page.name).find(|it| it.sections.contains(&title));
+    topic.map_or_else(|| file_name(&page.name), |it| it.file.to_owned())
 }
 
-/// Lists the pages of the folder that are not generated, by their titles.
-fn list_of_written_pages() -> String {
+pub(super) fn index(pages: &[Page]) -> String {
+    let commands = table_of_commands(pages.iter());
+    let mut topics = Vec::from_iter(
+        TOPICS
+            .iter()
+            .map(link_to_topic)
+            .chain(links_to_written_pages()),
+    );
+    topics.sort();
+    let topics = topics.join("\n- ");
+    format!("{NOTICE}\n\n{INTRODUCTION}\n## Commands\n\n{commands}\n\n## Topics\n\n- {topics}\n")
+}
+
+fn link_to_topic(topic: &Topic) -> String {
+    format!("[{}]({})", topic.title, topic.file)
+}
+
+/// Returns links to the pages of the folder that are not generated.
+fn links_to_written_pages() -> impl Iterator<Item = String> {
     let written = pages_in("docs/reference").filter(|(_, text)| !text.starts_with(NOTICE));
-    let mut items = Vec::from_iter(written.map(|(path, text)| {
+    written.map(|(path, text)| {
         let title = text.lines().find_map(|line| line.strip_prefix("# "));
         let file = path.file_name().expect("a name").display();
-        format!("- [{}]({file})", title.expect("a title"))
-    }));
-    items.sort();
-    items.join("\n")
+        format!("[{}]({file})", title.expect("a title"))
+    })
 }
 
 /// Unlike a man page, this has its examples before the options: most readers need no more.
 pub(super) fn page(page: &Page, all: &[Page]) -> String {
-    let command = &page.command;
-    let (examples, details) = split_off_examples(page.blocks());
+    let (command, file) = (&page.command, file_name(&page.name));
+    let render = |blocks| markdown(blocks, &file, page, all);
 
     let mut body = Vec::new();
-    if command.has_subcommands() {
+    if page.name == "dblock" {
+        body.push("[The index](README.md#commands) lists the commands.".to_owned());
+    } else if command.has_subcommands() {
         let prefix = format!("{} ", page.invocation());
         let below = all.iter().filter(|it| it.invocation().starts_with(&prefix));
         body.extend(["## Commands".to_owned(), table_of_commands(below)]);
     }
     body.extend(options(command));
     body.extend(section_of_common_options(page));
-    body.extend(markdown(details, page, all));
+    body.extend(render(own_statuses(page)));
+    body.extend(pointer_to_shared_statuses(page));
+    body.extend(render(sections(page, |title| {
+        !["EXAMPLES", "EXIT STATUS"].contains(&title) && file_with(title, page) == file
+    })));
 
     let usage = command.clone().render_usage().to_string();
     let mut parts = vec![NOTICE.to_owned(), format!("# {}", page.invocation())];
     parts.push(description_in_help(command));
-    parts.extend(markdown(page.description(), page, all));
+    parts.extend(render(page.description()));
     parts.push(format!("```text\n{usage}\n```"));
-    parts.extend(markdown(examples, page, all));
-    parts.extend(["## Contents".to_owned(), contents(&body)]);
+    parts.extend(render(sections(page, |title| title == "EXAMPLES")));
+    parts.push(navigation(&body));
+    let topics = Vec::from_iter(topics_of(&page.name).map(link_to_topic));
+    if !topics.is_empty() {
+        parts.push(format!("On pages of their own: {}", topics.join(" · ")));
+    }
+    parts.extend(body);
+    parts.join("\n\n") + "\n"
+}
+
+pub(super) fn topic(topic: &Topic, all: &[Page]) -> String {
+    let page = all.iter().find(|it| it.name == topic.man_page);
+    let page = page.expect("the topic's man page");
+    for title in topic.sections {
+        assert!(page.titles().any(|it| it == *title), "no section {title}");
+    }
+
+    let blocks = sections(page, |title| topic.sections.contains(&title));
+    let body = markdown(blocks, topic.file, page, all);
+    let mut parts = vec![NOTICE.to_owned(), format!("# {}", topic.title)];
+    parts.push(format!("{} · {}", link_to(page), navigation(&body)));
     parts.extend(body);
     parts.join("\n\n") + "\n"
 }
@@ -97,22 +141,44 @@ pub(super) fn description_in_help(command: &Command) -> String {
     escaped(&about.expect("a description").to_string())
 }
 
-/// Returns the section EXAMPLES, and all others.
-fn split_off_examples(blocks: Vec<Block<'_>>) -> (Vec<Block<'_>>, Vec<Block<'_>>) {
-    let mut is_in_examples = false;
-    blocks.into_iter().partition(|block| {
+/// Returns the sections of a man page whose titles are wanted.
+fn sections(page: &Page, is_wanted: impl Fn(&str) -> bool) -> Vec<Block<'_>> {
+    let mut blocks = page.blocks();
+    let mut is_inside = false;
+    blocks.retain(|block| {
         if let Block::Title(title) = block {
-            is_in_examples = *title == "EXAMPLES";
+            is_inside = is_wanted(title);
         }
-        is_in_examples
-    })
+        is_inside
+    });
+    blocks
 }
 
-/// Returns a line with links to the index, and to each section of `body`.
-fn contents(body: &[String]) -> String {
-    let titles = body.iter().filter_map(|part| part.strip_prefix("## "));
-    let links = Vec::from_iter(titles.map(|title| format!("[{title}](#{})", anchor(title))));
-    format!("[Index](README.md) · {}", links.join(" · "))
+/// Returns the section EXIT STATUS, without the statuses that mean the same for every command.
+fn own_statuses(page: &Page) -> Vec<Block<'_>> {
+    let shared = shared_statuses_of(&page.name);
+    let mut blocks = sections(page, |title| title == "EXIT STATUS");
+    blocks.retain(
+        |block| !matches!(block, Block::Term(code, _) if shared.iter().any(|it| it == code)),
+    );
+    blocks
+}
+
+fn pointer_to_shared_statuses(page: &Page) -> Option<String> {
+    let codes = shared_statuses_of(&page.name).join(", ");
+    (!codes.is_empty())
+        .then(|| format!("- **{codes}**: [The usual errors](dblock.md#exit-status)."))
+}
+
+/// Returns a line with a link to the index and, if `body` is long, to each of its sections.
+fn navigation(body: &[String]) -> String {
+    let mut links = vec!["[Index](README.md)".to_owned()];
+    let words = body.iter().flat_map(|part| part.split_whitespace());
+    if words.count() > MOST_WORDS_WITHOUT_CONTENTS {
+        let titles = body.iter().filter_map(|part| part.strip_prefix("## "));
+        links.extend(titles.map(|title| format!("[{title}](#{})", anchor(title))));
+    }
+    links.join(" · ")
 }
 
 fn table_of_commands<'a>(pages: impl Iterator<Item = &'a Page>) -> String {
@@ -128,9 +194,11 @@ fn table_of_commands<'a>(pages: impl Iterator<Item = &'a Page>) -> String {
 /// Returns a command's own options, in their groups.
 fn options(command: &Command) -> Vec<String> {
     let mut groups: Vec<(Option<&str>, Vec<String>)> = Vec::new();
+    // Every command has `--help`, so only the pages above the commands list it.
+    let is_listed = |it: &Arg| it.get_id() != "help" || command.has_subcommands();
     for own in command
         .get_arguments()
-        .filter(|it| !it.is_hide_set() && !is_common(it))
+        .filter(|it| !it.is_hide_set() && !is_common(it) && is_listed(it))
     {
         let heading = own.get_help_heading();
         match groups.iter_mut().find(|(known, _)| *known == heading) {
@@ -153,22 +221,16 @@ fn options(command: &Command) -> Vec<String> {
 
 /// The page of `dblock` itself describes these options, and the others link to it.
 fn section_of_common_options(page: &Page) -> Vec<String> {
-    let text = if page.name == "dblock" {
+    if page.name == "dblock" {
         let mut common = common_options();
         common.build();
-        Vec::from_iter(common.get_arguments().map(option)).join("\n\n")
+        let heading = ["## Common options".to_owned()].into_iter();
+        heading.chain(common.get_arguments().map(option)).collect()
+    } else if page.command.get_arguments().any(is_common) {
+        vec!["See also [the common options](dblock.md#common-options).".to_owned()]
     } else {
-        let common = page.command.get_arguments().filter(|it| is_common(it));
-        let links = common
-            .map(option_anchor)
-            .map(|id| format!("<a id=\"{id}\"></a>[`{id}`](dblock.md#{id})"));
-        Vec::from_iter(links).join(",\n")
-    };
-
-    if text.is_empty() {
-        return Vec::new();
+        Vec::new()
     }
-    vec!["## Common options".to_owned(), text]
 }
 
 fn option_anchor(option: &Arg) -> String {
@@ -219,8 +281,9 @@ fn option(option: &Arg) -> String {
     parts.join("\n\n")
 }
 
-fn markdown(blocks: Vec<Block<'_>>, page: &Page, all: &[Page]) -> Vec<String> {
-    let inline = |text| prose(text, page, all);
+/// Renders blocks of the man page `page` for the reference's `file`.
+fn markdown(blocks: Vec<Block<'_>>, file: &str, page: &Page, all: &[Page]) -> Vec<String> {
+    let inline = |text| prose(text, file, page, all);
     let mut parts = Vec::new();
     let mut is_in_limits = false;
     for block in blocks {
@@ -249,7 +312,7 @@ fn markdown(blocks: Vec<Block<'_>>, page: &Page, all: &[Page]) -> Vec<String> {
 }
 
 /// Renders a line of the sources, with links for the pages and sections that it names.
-fn prose(line: &str, page: &Page, all: &[Page]) -> String {
+fn prose(line: &str, file: &str, page: &Page, all: &[Page]) -> String {
     let mut text = String::new();
     for span in spans(line) {
         match span {
@@ -263,7 +326,7 @@ fn prose(line: &str, page: &Page, all: &[Page]) -> String {
             let link = format!(
                 "[{}]({}#{})",
                 in_sentence_case(title),
-                file_name(&other.name),
+                file_with(title, other),
                 anchor(title)
             );
             let place = format!(" in {}", link_to(other));
@@ -274,7 +337,9 @@ fn prose(line: &str, page: &Page, all: &[Page]) -> String {
         }
     }
     for title in page.titles() {
-        let link = format!("[{}](#{})", in_sentence_case(title), anchor(title));
+        let target = file_with(title, page);
+        let target = if target == file { "" } else { &target };
+        let link = format!("[{}]({target}#{})", in_sentence_case(title), anchor(title));
         for verb in ["see", "See", "under"] {
             text = text.replace(&format!("{verb} {title}"), &format!("{verb} {link}"));
         }

@@ -129,6 +129,17 @@ pub(super) fn statuses_of(page: &str) -> BTreeMap<u8, &'static str> {
     rows
 }
 
+/// Returns the statuses of a command that have no meaning of their own there.
+pub(super) fn shared_statuses_of(page: &str) -> Vec<String> {
+    let Some(command) = page.strip_prefix("dblock-") else {
+        return Vec::new();
+    };
+    let own = statuses_under(command.trim_end_matches("-show"));
+    let all = statuses_of(page).into_keys();
+    let shared = all.filter(|code| !own.contains_key(code));
+    shared.map(|code| code.to_string()).collect()
+}
+
 pub(super) enum Block<'a> {
     /// `# TITLE`
     Title(&'a str),

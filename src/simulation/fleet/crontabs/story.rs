@@ -175,7 +175,7 @@ impl Story {
             || self.style.by_host != ByHost::Nothing
     }
 
-    /// docs/reference/run.md#limits: a deployment may raise a suspicion if it first reaches a host whose clock is
+    /// docs/reference/run-schedules.md#limits-of-the-comparison: a deployment may raise a suspicion if it first reaches a host whose clock is
     /// far ahead. That host asks for the due time before, so its new command meets the old one at two due times.
     fn is_deployed_first_on_fast_clock(&self) -> bool {
         let has_new_command = |start: &Start| start.at > start.line.deployed;

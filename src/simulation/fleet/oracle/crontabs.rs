@@ -100,7 +100,7 @@ fn check_one_job_is_not_called_two(story: &Story, record: &StoryRecord) -> Resul
         return Ok(());
     }
     let mut notices = mail(record).chain(diagnoses(record));
-    // docs/reference/run.md#limits: if cron starts a job several times for each due time and its command
+    // docs/reference/run-schedules.md#limits-of-the-comparison: if cron starts a job several times for each due time and its command
     // changes in between, it can pass for two jobs for a few due times. The store does not record whether it
     // was the same host the next time.
     let follows_change = |at: i64| {
@@ -183,7 +183,7 @@ fn is_explained(
                 record.gaps.iter().any(is_in_gap) && explanations.iter().any(was_shown);
             was_overdue || was_missed
         }
-        // docs/reference/run.md#late-starts-and-mismatches: a start is on time within the grace after the due
+        // docs/reference/run-schedules.md#late-starts-and-mismatches: a start is on time within the grace after the due
         // time, or after the start that ran the job. Such a start names no cause. The due time that it was
         // meant for then has to be an alarm.
         Some(Mistake::SchedulerInAnotherZone) => {
@@ -191,7 +191,7 @@ fn is_explained(
             is_named_in_time()
                 || (explanations.iter().any(|notice| notice.at < due) && was_overdue())
         }
-        // docs/reference/run.md#limits: two jobs under one key may be noticed days later if the command has a
+        // docs/reference/run-schedules.md#limits-of-the-comparison: two jobs under one key may be noticed days later if the command has a
         // host's name in it. The same two commands have to come at two due times in a row, and a host's own
         // name makes its command another one.
         Some(Mistake::OtherProgramSharesTheKey) if story.has_host_name_in_commands() => {
@@ -205,7 +205,7 @@ fn is_explained(
 
 /// Returns when two jobs have to be suspected at the latest.
 ///
-/// docs/reference/run.md#limits: noticing them may take days longer if the command has a host's name in it,
+/// docs/reference/run-schedules.md#limits-of-the-comparison: noticing them may take days longer if the command has a host's name in it,
 /// or if a deployment changes it. The time to notice begins anew when the commands change.
 fn latest_suspicion(story: &Story) -> i64 {
     if story.has_host_name_in_commands() {
@@ -241,7 +241,7 @@ fn check_suspicion(story: &Story, record: &StoryRecord) -> Result<(), Violation>
             "a check",
         ));
     }
-    // docs/reference/run.md#limits: a suspicion is reported again if the difference returns with other
+    // docs/reference/run-schedules.md#limits-of-the-comparison: a suspicion is reported again if the difference returns with other
     // commands, or if a further command appears after the first week.
     let has_news = |first: Warning<'_>, second: Warning<'_>| {
         let has_further_command =

@@ -1,6 +1,6 @@
 //! Rules 1, 2, 5 and 6 for a job with `--shared`.
 //!
-//! docs/reference/run.md#runs-that-may-overlap: each due time starts once, even if earlier runs are still going.
+//! docs/reference/run-schedules.md#runs-that-may-overlap: each due time starts once, even if earlier runs are still going.
 //! If a run fails or its host dies, `alert` reports its due time.
 
 use super::reported::AWAITS_SUMMARY;
@@ -153,7 +153,7 @@ fn check_no_loss_is_made_up(truth: &Truth<'_>, violations: &mut Violations) {
         reported += count_in(sent);
         let may_be_lost = |due: &&&DueTime| {
             let is_settled = |run: &Run| {
-                // docs/reference/run.md#runs-that-may-overlap: even a success is MISSED if the store was down
+                // docs/reference/run-schedules.md#runs-that-may-overlap: even a success is MISSED if the store was down
                 // until the next due time.
                 let is_too_late = truth.log.is_cut_off(run.host, &(due.next..due.next));
                 (is_known_success(run) || run.life.end > sent.at) && !is_too_late

@@ -48,7 +48,7 @@ fn has_at_most_once(truth: &Truth<'_>, run: &Run) -> bool {
     is_declared || is_started
 }
 
-/// docs/reference/run.md#jobs-that-must-not-start-twice: once new times are declared, they share a run with
+/// docs/reference/run-schedules.md#jobs-that-must-not-start-twice: once new times are declared, they share a run with
 /// those of a stale host, if the two are within half a period.
 fn should_be_shared(truth: &Truth<'_>, first: &Run, second: &Run) -> bool {
     let Some(stale) = truth.scenario.stale_span() else {
@@ -97,7 +97,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     if truth.removed_at() < now || is_own_due_time {
         return None;
     }
-    // docs/reference/run.md#interrupted-runs: a job runs again if the store was down for too long
+    // docs/reference/run-schedules.md#interrupted-runs: a job runs again if the store was down for too long
     // to record its success.
     if earlier.iter().any(|it| is_known_success(it)) {
         return Some("a run after a success");
@@ -126,6 +126,6 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     let failures = limited()
         .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)
         .count();
-    // docs/reference/run.md#interrupted-runs: only the first interruption of a due time costs no try.
+    // docs/reference/run-schedules.md#interrupted-runs: only the first interruption of a due time costs no try.
     (failures >= tries || limited().count() > tries).then_some("more runs than --tries allows")
 }

@@ -11,7 +11,7 @@ use crate::simulation::fleet::log::{
 use crate::simulation::fleet::scenario::{Event, Job, Scenario};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
-/// docs/reference/run.md#interrupted-runs: a success counts as an interruption if the store is down from the
+/// docs/reference/run-schedules.md#interrupted-runs: a success counts as an interruption if the store is down from the
 /// end of the job until its lease expires.
 pub(super) fn is_known_success(run: &Run) -> bool {
     run.end == SimulatedRunState::Succeeded && run.is_recorded
@@ -70,7 +70,7 @@ impl<'a> Truth<'a> {
             .filter(|run| self.is_success_of_job(run))
     }
 
-    /// docs/reference/run.md#running-a-job-by-hand: another command's success does not count, once the store
+    /// docs/reference/run-schedules.md#running-a-job-by-hand: another command's success does not count, once the store
     /// knows the job's own command.
     pub(super) fn is_success_of_job(&self, run: &Run) -> bool {
         let now = run.life.end;
@@ -84,7 +84,7 @@ impl<'a> Truth<'a> {
     }
 
     /// Returns the successes that an outage has held up, and that have reached the store within a span.
-    /// docs/reference/run.md#interrupted-runs: dblock keeps trying, even after the lease has expired.
+    /// docs/reference/run-schedules.md#interrupted-runs: dblock keeps trying, even after the lease has expired.
     pub(super) fn late_successes_in(&self, span: Range<i64>) -> impl Iterator<Item = &'a Run> {
         self.successes().filter(move |run| {
             run.life.end < run.reported_at && (span.start..=span.end).contains(&run.reported_at)
@@ -134,21 +134,21 @@ impl<'a> Truth<'a> {
 
     /// Returns whether a run has done the work of a due time.
     pub(super) fn covers(&self, run: &Run, due: &DueTime) -> bool {
-        // docs/reference/run.md#runs-that-outlast-the-period: a long run covers the due times that
+        // docs/reference/run-schedules.md#runs-that-outlast-the-period: a long run covers the due times that
         // pass during it.
-        // docs/reference/run.md#running-a-job-by-hand: a success without --every makes up for a due time.
+        // docs/reference/run-schedules.md#running-a-job-by-hand: a success without --every makes up for a due time.
         let has_ended_in_period =
             (due.at..due.next).contains(&run.life.end) || run.life.contains(&due.at);
-        // docs/reference/run.md#schedules-and-due-times: after a success, a job with an interval is skipped
+        // docs/reference/run-schedules.md#schedules-and-due-times: after a success, a job with an interval is skipped
         // for up to three quarters of the interval.
-        // docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are
+        // docs/reference/run-schedules.md#several-entries-for-one-key: two entries share a run if their times are
         // close, as an edited entry and its former self do.
         let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
         let may_be_shared = || {
             self.job.is_interval || self.is_of_other_line(run) || self.dues.iter().any(is_edited)
         };
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
-        // docs/reference/run.md#overdue-jobs-and-missed-runs: after a success, even without
+        // docs/reference/run-schedules.md#overdue-jobs-and-missed-runs: after a success, even without
         // --every, a job is no longer overdue. An interval then counts from the end of that run.
         let is_in_pause = (0..=self.job.period * 3 / 4).contains(&(due.at - run.life.start));
         let is_close = is_near(run.life.start)
@@ -165,7 +165,7 @@ impl<'a> Truth<'a> {
     }
 
     /// Returns whether a fast clock has run the job so early that its due time still needs a run.
-    /// docs/reference/run.md#late-starts-and-mismatches: a clock is wrong if it is further from the store's
+    /// docs/reference/run-schedules.md#late-starts-and-mismatches: a clock is wrong if it is further from the store's
     /// than the default grace.
     pub(super) fn is_ahead_of_time(&self, run: &Run) -> bool {
         !self.job.is_interval
@@ -250,7 +250,7 @@ impl<'a> Truth<'a> {
         self.resolved_at(due).filter(is_certain)
     }
 
-    /// docs/reference/run.md#several-entries-for-one-key: two entries share a run if their times are close.
+    /// docs/reference/run-schedules.md#several-entries-for-one-key: two entries share a run if their times are close.
     /// They then share a resolution too. An interval keeps its old times until a run has succeeded.
     fn may_share_resolution(&self, due: &DueTime, at: i64) -> bool {
         let has_old_times = |edit: i64| {
@@ -299,7 +299,7 @@ impl<'a> Truth<'a> {
 
     /// Returns how long a run may take.
     /// docs/reference/status.md#diagnoses: three times as long as the longest recent success, plus a minute.
-    /// docs/reference/run.md#runs-that-outlast-the-period: a day, if the job has never succeeded.
+    /// docs/reference/run-schedules.md#runs-that-outlast-the-period: a day, if the job has never succeeded.
     pub(super) fn time_limit(&self, run: &Run, is_recent: impl Fn(usize, &Run) -> bool) -> i64 {
         let earlier = self
             .successes()
