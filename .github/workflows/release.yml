@@ -47,7 +47,7 @@ jobs:
           # The workspace belongs to the runner's user, not to root.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends musl-tools rpm
+          apt-get install -y --no-install-recommends make musl-tools rpm
           rustup target add "$(uname -m)-unknown-linux-musl"
       - run: packaging/build
       - name: The package installs and runs a job

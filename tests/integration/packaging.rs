@@ -1,50 +1,86 @@
-//! The files that `packaging/` uses exist, and its examples work.
+//! `make install` works, the files that `packaging/` uses exist, and its examples work.
 
 use std::fs;
 use std::path::Path;
 
 use crate::support::cleanup;
-use crate::support::dblock::Dblock;
+use crate::support::dblock::{Dblock, PROGRAM};
+use crate::support::store::TestStore;
 
 fn read(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-#[test]
-fn the_packages_hold_all_pages_and_completions() {
-    let build = read("packaging/build");
-    assert!(build.contains("for page in man/*.1;"));
-    let completions = Path::new(env!("CARGO_MANIFEST_DIR")).join("completions");
-    for entry in fs::read_dir(completions).expect("the folder is there") {
-        let name = entry.expect("an entry").file_name();
-        let line = format!("\nadd completions/{} ", name.display());
-        assert!(build.contains(&line), "packaging/build lacks{line}");
-    }
+/// Returns a call of make that installs the program of the tests, so that nothing is compiled.
+fn make(target: &str, destination: &Path) -> Dblock {
+    Dblock::shell("umask 077 && exec make -s \"$@\"")
+        .args(["sh", target, &format!("PROGRAM={PROGRAM}")])
+        .arg(format!("DESTDIR={}", destination.display()))
+        .env_remove("PREFIX")
+        .cwd(Path::new(env!("CARGO_MANIFEST_DIR")))
+}
+
+/// Runs a script in the repository, with the path of an installation in `$0`.
+fn inspect(installation: &Path, script: &str) -> Dblock {
+    let call = Dblock::shell(script).arg(installation);
+    call.cwd(Path::new(env!("CARGO_MANIFEST_DIR")))
 }
 
 #[test]
-fn the_packages_hold_the_manual() {
-    let pages = "for page in README.md SECURITY.md docs/*.* docs/{development,reference}/*;";
-    assert!(read("packaging/build").contains(pages));
+fn an_installed_program_runs_a_job_is_replaced_meanwhile_and_uninstalls_without_the_settings() {
+    let store = TestStore::embedded();
+    let root = store.file("a root");
+    make("install", &root).run().code(0).quiet();
 
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    let folders = [
-        docs.clone(),
-        docs.join("development"),
-        docs.join("reference"),
-    ];
-    for folder in &folders {
-        for entry in fs::read_dir(folder).expect("the folder is there") {
-            let path = entry.expect("an entry").path();
-            let is_page = path.is_file() && path.extension().is_some();
-            assert!(
-                is_page || folders.contains(&path),
-                "packaging/build leaves out {}",
-                path.display()
-            );
-        }
-    }
+    let gate = store.gate();
+    let run = store.shell("exec \"$0\" run --key k -- sh -c \"$1\"");
+    let run = run.arg(root.join("usr/bin/dblock"));
+    let mut job = run.arg(format!("echo started; {}", gate.wait())).start();
+    job.lines(1);
+    make("install", &root).run().code(0).quiet();
+    gate.open();
+    job.wait().code(0).stdout("started\n").quiet();
+
+    let configure = "install -D packaging/examples/config.toml \"$0/etc/dblock/config.toml\"";
+    inspect(&root, configure).run().code(0);
+    make("uninstall", &root).run().code(0).quiet();
+    let left = inspect(&root, "cd \"$0\" && find . ! -type d -o -path '*/doc/*'").run();
+    left.code(0).stdout("./etc/dblock/config.toml\n");
+}
+
+#[test]
+fn everybody_can_read_the_installed_manual_examples_and_completions() {
+    let root = cleanup::directory();
+    make("install", root.path()).arg("PREFIX=/opt/tools").run().code(0);
+
+    let compare = r#"set -e
+        diff -r docs "$0/share/doc/dblock/docs"
+        diff -r packaging/examples "$0/share/doc/dblock/examples"
+        diff -r -x sections man "$0/share/man/man1"
+        cmp README.md "$0/share/doc/dblock/README.md"
+        cat "$0"/share/bash-completion/*/* "$0"/share/fish/*/* "$0"/share/zsh/*/* | sort >"$0/../all"
+        cat completions/* | sort | cmp - "$0/../all"
+        find "$0" ! -perm -444 -o -type d ! -perm -111"#;
+    let differences = inspect(&root.path().join("opt/tools"), compare).run();
+    differences.code(0).stdout("");
+}
+
+#[test]
+fn on_debian_the_completions_go_where_zsh_looks_for_them() {
+    let root = cleanup::directory();
+    let debian = "install -D /dev/null \"$0/etc/debian_version\"";
+    inspect(root.path(), debian).run().code(0);
+    make("install", root.path()).run().code(0);
+    assert!(root.path().join("usr/share/zsh/vendor-completions/_dblock").exists());
+}
+
+#[test]
+fn installing_before_building_compiles_nothing_and_says_what_to_do() {
+    let root = cleanup::directory();
+    let install = make("install", root.path()).arg("PROGRAM=target/missing");
+    install.run().code(2).says(&["run make first, without sudo"]);
+    assert_eq!(fs::read_dir(root.path()).expect("a folder").count(), 0);
 }
 
 /// `packaging/build` and the workflow of a release look for lines of this form.

@@ -17,6 +17,7 @@ mod readme;
 mod real_cron;
 mod screen;
 mod services;
+mod setup;
 mod tasks;
 mod tutorial;
 
@@ -39,7 +40,6 @@ use crate::support::{PASSWORD, cleanup, wait};
 static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second() / 3600 % 24);
 
 const PAGE: &str = include_str!("../../../docs/recipes.md");
-const SETUP: &str = include_str!("../../../docs/setup.md");
 const CONVERTING: &str = include_str!("../../../docs/converting.md");
 
 /// In a mount namespace, gives root a crontab at `$SPOOL` that passes on the variables of the test.
@@ -178,55 +178,6 @@ impl Host {
     }
 }
 
-/// `packaging/test` runs the commands that install something.
-#[test]
-fn setup_commands_work_as_written() {
-    let host = Host::with_crontab("@daily true\n");
-    let database = Database::without_tables(Server::alone());
-    let home = administrator();
-    let (password, config) = (host.store.file("password"), configuration_in(home.path()));
-    fs::write(&password, PASSWORD).expect("a file");
-    // Maps the names in the example to those of the test.
-    let (server, name) = (Server::alone().host(), database.name());
-    let user = format!("{}_new", database.user());
-    let names = [
-        ("mysql --host db1 --user root -p", "mysql".to_owned()),
-        ("'PASSWORD'", format!("'{PASSWORD}'")),
-        ("USER jobs", format!("USER {user}")),
-        ("jobs@db1/ops", format!("{user}@{server}/{name}")),
-        ("/etc/dblock/password", password.display().to_string()),
-        ("/opt/", String::new()),
-    ];
-    let (mut commands, mut jobs) = (Vec::new(), Vec::new());
-    for (language, code) in [SETUP, CONVERTING].into_iter().flat_map(blocks) {
-        let names = names.iter();
-        let code = names.fold(code.to_owned(), |code, (from, to)| code.replace(from, to));
-        match language {
-            "toml" => fs::write(&config, code).expect("a file"),
-            "crontab" => jobs.push(cron_command(&code)),
-            _ => commands.extend(code.lines().filter_map(|line| {
-                let elsewhere = ["sudo ", "cargo install "];
-                let command = line.strip_prefix("$ ")?;
-                let is_here = !elsewhere.iter().any(|begin| command.starts_with(begin));
-                is_here.then(|| command.to_owned())
-            })),
-        }
-    }
-    assert_eq!((commands.len(), jobs.len()), (6, 1), "{commands:?}");
-    for command in commands.iter().chain(&jobs) {
-        let call = host
-            .call(&taking_proposals(command))
-            .env("HOME", home.path());
-        call.env_remove("DBLOCK_URL").run().code(0);
-    }
-    assert_eq!(host.calls(), "report.sh \n".repeat(jobs.len()));
-    let installed = host.call("crontab -l").run().code(0);
-    assert!(
-        installed.text().contains(" run --every '@daily' "),
-        "{installed:?}"
-    );
-}
-
 /// The manuals up to version 0.2.7 have this recipe.
 #[test]
 fn the_password_may_be_set_after_the_tables_are_created() {
@@ -268,40 +219,6 @@ fn the_schema_file_commits_whatever_the_session_does_by_itself() {
 
     let version = database.query("SELECT value FROM dblock_meta WHERE name='schema_version'");
     assert_eq!(version, [["1"]]);
-}
-
-#[test]
-fn the_set_up_of_staging_does_not_lock_production_out() {
-    let (server, home) = (Server::start(), cleanup::directory());
-    let commands = recipe_in(SETUP, "Create the tables")[0]
-        .replace("$ ", "")
-        .replace(
-            "--host db1 --user root -p",
-            &format!("-u root -S {}", server.socket().display()),
-        );
-    let environments = [
-        ("jobs@db1/ops", "first"),
-        (inline_code(SETUP, "jobs_staging@"), "second"),
-    ];
-
-    for (place, password) in environments {
-        let (user, _) = place.split_once('@').expect("an account");
-        let script = commands
-            .replace("jobs@db1/ops", place)
-            .replace("USER jobs", &format!("USER {user}"))
-            .replace("PASSWORD", password);
-        Dblock::shell(&format!("set -e\n{script}"))
-            .cwd(home.path())
-            .run()
-            .code(0);
-    }
-
-    for (place, password) in environments {
-        let url = format!("mysql://{}", place.replace("db1", &server.host()));
-        let run = Dblock::shell("dblock run --key report --every 1d -- echo ran");
-        let run = run.env("DBLOCK_URL", url).env("DBLOCK_PASSWORD", password);
-        run.run().code(0).stdout("ran\n");
-    }
 }
 
 #[test]
