@@ -58,6 +58,34 @@ fn each_link_leads_to_a_page_and_a_heading() {
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
+/// Returns how many words some pages have together, as `wc -w` counts them.
+fn words_in(pages: impl Iterator<Item = String>) -> usize {
+    pages.map(|text| text.split_whitespace().count()).sum()
+}
+
+/// To add something, first cut something else, or put it into the reference.
+#[test]
+fn the_readme_and_the_guides_keep_their_budgets_of_words() {
+    let read = |path: &str| fs::read_to_string(root().join("docs").join(path)).expect(path);
+    let index = read("README.md");
+    let numbered = index
+        .lines()
+        .filter(|line| line.starts_with(char::is_numeric));
+    let in_order = Vec::from_iter(numbered.filter_map(|line| line.split(['(', ')']).nth(1)));
+    assert!(in_order.len() >= 9, "{in_order:?}");
+
+    let readme = words_in([read("../README.md")].into_iter());
+    let first_pages = words_in(in_order.into_iter().map(read));
+    let all = readme + words_in(pages_in("docs").map(|(_, text)| text));
+    for (what, words, budget) in [
+        ("the README", readme, 750),
+        ("the pages to read in order", first_pages, 7_500),
+        ("all guides", all, 21_000),
+    ] {
+        assert!(words <= budget, "{what}: {words} words, over {budget}");
+    }
+}
+
 #[test]
 fn a_guide_that_names_a_man_page_links_to_the_reference() {
     for (page, text) in guides() {

@@ -52,7 +52,10 @@ fn an_installed_program_runs_a_job_is_replaced_meanwhile_and_uninstalls_without_
 #[test]
 fn everybody_can_read_the_installed_manual_examples_and_completions() {
     let root = cleanup::directory();
-    make("install", root.path()).arg("PREFIX=/opt/tools").run().code(0);
+    make("install", root.path())
+        .arg("PREFIX=/opt/tools")
+        .run()
+        .code(0);
 
     let compare = r#"set -e
         diff -r docs "$0/share/doc/dblock/docs"
@@ -72,14 +75,21 @@ fn on_debian_the_completions_go_where_zsh_looks_for_them() {
     let debian = "install -D /dev/null \"$0/etc/debian_version\"";
     inspect(root.path(), debian).run().code(0);
     make("install", root.path()).run().code(0);
-    assert!(root.path().join("usr/share/zsh/vendor-completions/_dblock").exists());
+    assert!(
+        root.path()
+            .join("usr/share/zsh/vendor-completions/_dblock")
+            .exists()
+    );
 }
 
 #[test]
 fn installing_before_building_compiles_nothing_and_says_what_to_do() {
     let root = cleanup::directory();
     let install = make("install", root.path()).arg("PROGRAM=target/missing");
-    install.run().code(2).says(&["run make first, without sudo"]);
+    install
+        .run()
+        .code(2)
+        .says(&["run make first, without sudo"]);
     assert_eq!(fs::read_dir(root.path()).expect("a folder").count(), 0);
 }
 

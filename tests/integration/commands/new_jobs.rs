@@ -64,7 +64,7 @@ fn an_at_most_once_job_runs_if_its_start_is_only_minutes_late() {
     assert!(declared_by_day(options).at("01-04 10:25").runs(options));
 }
 
-/// The advice in `docs/schedules.md`.
+/// The advice in `docs/reference/other-schedules.md`.
 #[test]
 fn a_manual_run_of_true_keeps_a_new_job_from_catching_up() {
     let options = format!("{NIGHTLY} --grace 1d --tries 3");

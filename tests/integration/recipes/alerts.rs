@@ -1,4 +1,4 @@
-//! The recipes of docs/alerts.md. Their services are a local HTTP server.
+//! The recipes of docs/alerts.md and docs/monitoring.md. Their services are a local HTTP server.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use super::{Host, assert_systemd_accepts, cron_command, recipe_in};
+use super::{Host, MONITORING, assert_systemd_accepts, cron_command, recipe_in};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::further_stores::assert_test_names;
 use crate::support::ports::free_port;
@@ -97,8 +97,8 @@ impl Host {
     }
 
     /// Installs the script of a recipe, and returns its line.
-    fn install(&self, title: &str, service: &Service, host: &str) -> String {
-        let [line, script] = recipe_in(PAGE, title)[..] else {
+    fn install(&self, recipe: &[&str], service: &Service, host: &str) -> String {
+        let [line, script] = recipe else {
             panic!("a line and a script are expected");
         };
         let line = cron_command(line).replace("/usr/local/bin/", "");
@@ -128,7 +128,7 @@ fn mail() {
 #[test]
 fn slack() {
     let (host, slack) = (Host::new(&[]), Service::start());
-    let line = host.install("Slack", &slack, "hooks.slack.com");
+    let line = host.install(&recipe_in(PAGE, "Slack"), &slack, "hooks.slack.com");
     host.job("report", "echo '<!channel> & \"all\"'; exit 3");
     for (status, text) in [("500 Oops", ""), ("302 Found", ""), ("200 OK", "<html>")] {
         let refused = slack.refuse(host.call(&line), status, text);
@@ -153,7 +153,11 @@ fn slack() {
 #[test]
 fn pagerduty() {
     let (host, service) = (Host::new(&[]), Service::start());
-    let line = host.install("PagerDuty", &service, "events.pagerduty.com");
+    let line = host.install(
+        &recipe_in(MONITORING, "PagerDuty"),
+        &service,
+        "events.pagerduty.com",
+    );
     let event = || {
         let (output, request, body) = service.serve(host.call(&line), "202 Accepted");
         output.code(0).quiet().stdout("");
@@ -199,7 +203,7 @@ fn pagerduty() {
 #[test]
 fn pagerduty_keeps_no_incident_for_what_has_no_end() {
     let host = Host::new(&[]);
-    let [_, script] = recipe_in(PAGE, "PagerDuty")[..] else {
+    let [_, script] = recipe_in(MONITORING, "PagerDuty")[..] else {
         panic!("a line and a script are expected");
     };
     host.program("tell", script);
@@ -243,7 +247,7 @@ fn kubernetes() {
     let host = Host::new(&[]);
     host.program("tell-slack", "cat >>\"$CALLS\"");
     host.job("report", "exit 3");
-    let mut lines = recipe_in(PAGE, "Kubernetes")[0].lines();
+    let mut lines = recipe_in(MONITORING, "Kubernetes")[0].lines();
     let command = lines.find_map(|line| line.trim().strip_prefix("command: "));
     let command: Vec<String> =
         serde_json::from_str(command.expect("a command")).expect("an array of texts");
@@ -267,7 +271,7 @@ fn the_timer_reports_the_beginning_and_the_end_of_an_outage_once() {
         "tell-slack",
         "jq -r '.changes[].event' \"$DBLOCK_JSON_FILE\" >>\"$CALLS\"",
     );
-    let [service, timer] = recipe_in(PAGE, "A host without cron")[..] else {
+    let [service, timer] = recipe_in(MONITORING, "A host without cron")[..] else {
         panic!("two units are expected");
     };
     assert_systemd_accepts(
@@ -399,7 +403,7 @@ fn slow_prometheus() {
     let host = Host::new(&[]);
     let file = host.store.file("dblock.prom");
     let usual = "/var/lib/prometheus/node-exporter/dblock.prom";
-    let line = cron_command(recipe_in(PAGE, "Prometheus")[0]);
+    let line = cron_command(recipe_in(MONITORING, "Prometheus")[0]);
     let line = line.replace(usual, &file.display().to_string());
     let written = || {
         let text = fs::read_to_string(&file).expect("the metrics");
@@ -454,6 +458,6 @@ fn slow_prometheus() {
 fn nagios() {
     let host = Host::new(&[]);
     host.job("report", "true");
-    let output = host.call(recipe_in(PAGE, "Nagios")[0]).run().code(0);
+    let output = host.call(recipe_in(MONITORING, "Nagios")[0]).run().code(0);
     assert!(output.text().starts_with("OK"), "{output:?}");
 }

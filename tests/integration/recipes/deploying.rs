@@ -5,13 +5,11 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use super::{cron_command, inline_code, recipe_in};
+use super::{DEPLOYING, MONITORING, OPERATING, cron_command, inline_code, recipe_in};
 use crate::support::cron_host::CronHost;
 use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, wait};
-
-const PAGE: &str = include_str!("../../../docs/deploying.md");
 
 /// The limit for a deployment tool on a busy machine, and for three ticks of cron.
 const LIMIT: Duration = Duration::from_secs(240);
@@ -91,7 +89,7 @@ impl Site {
                 .replace("*/5 * * * *", "* * * * *")
                 + "\n"
         };
-        recipe_in(PAGE, title).into_iter().map(adapt).collect()
+        recipe_in(DEPLOYING, title).into_iter().map(adapt).collect()
     }
 
     /// Returns the variables of this environment, for Ansible and for Hiera.
@@ -440,16 +438,15 @@ fn without_sudo(command: &str) -> &str {
 
 #[test]
 fn slow_metrics_for_a_folder_that_belongs_to_root() {
-    const ALERTS: &str = include_str!("../../../docs/alerts.md");
     let Some(site) = Site::with_hosts(&["web-1"]) else {
         return;
     };
     site.configure();
     site.run("root", "install -d /var/lib/prometheus/node-exporter");
-    let entry = cron_command(recipe_in(ALERTS, "Prometheus")[0]);
+    let entry = cron_command(recipe_in(MONITORING, "Prometheus")[0]);
     site.run("deploy", &format!("! {entry}"));
 
-    site.run("root", without_sudo(inline_code(ALERTS, "sudo chown ")));
+    site.run("root", without_sudo(inline_code(MONITORING, "sudo chown ")));
     site.run("deploy", &entry);
     site.run(
         "root",
@@ -459,7 +456,6 @@ fn slow_metrics_for_a_folder_that_belongs_to_root() {
 
 #[test]
 fn slow_stop_using_dblock() {
-    const TASKS: &str = include_str!("../../../docs/tasks.md");
     let Some(site) = Site::with_hosts(&["web-1"]) else {
         return;
     };
@@ -479,22 +475,25 @@ fn slow_stop_using_dblock() {
         "install -m 644 /srv/app /etc/cron.d && dblock crontab --install --yes /etc/cron.d/app",
     );
 
-    let search = without_sudo(inline_code(TASKS, "sudo grep "));
+    let search = without_sudo(inline_code(OPERATING, "sudo grep "));
     let found = site.run("root", &format!("{search} | cat >&2"));
     assert!(
         found.contains("/etc/cron.d/app") && found.contains("/deploy"),
         "{found}"
     );
 
-    let undo = inline_code(TASKS, "dblock crontab --install --undo");
+    let undo = inline_code(OPERATING, "dblock crontab --install --undo");
     site.run("deploy", &format!("{undo} --yes"));
-    let undo = without_sudo(inline_code(TASKS, "sudo dblock crontab --install --undo"));
+    let undo = without_sudo(inline_code(
+        OPERATING,
+        "sudo dblock crontab --install --undo",
+    ));
     site.run(
         "root",
         &format!("{undo} --yes && diff /srv/app /etc/cron.d/app"),
     );
 
-    let files = recipe_in(TASKS, "Stop using dblock")[0];
+    let files = recipe_in(OPERATING, "Stop using dblock")[0];
     let (as_root, as_user) = files.split_once('\n').expect("two commands");
     site.run("root", without_sudo(as_root));
     site.run("deploy", as_user);

@@ -39,8 +39,20 @@ use crate::support::{PASSWORD, cleanup, wait};
 /// The hour in UTC at which the tests began.
 static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second() / 3600 % 24);
 
-const PAGE: &str = include_str!("../../../docs/recipes.md");
+const CI: &str = include_str!("../../../docs/ci.md");
+const DEPLOYING: &str = include_str!("../../../docs/deploying.md");
+const MONITORING: &str = include_str!("../../../docs/monitoring.md");
+const OPERATING: &str = include_str!("../../../docs/operating.md");
+const OTHER_SCHEDULES: &str = include_str!("../../../docs/reference/other-schedules.md");
 const CONVERTING: &str = include_str!("../../../docs/converting.md");
+
+/// The pages that collect recipes.
+const COLLECTIONS: [&str; 4] = [
+    include_str!("../../../docs/recipes.md"),
+    DEPLOYING,
+    include_str!("../../../docs/pipelines.md"),
+    CI,
+];
 
 /// In a mount namespace, gives root a crontab at `$SPOOL` that passes on the variables of the test.
 const OWN_SPOOL: &str = "mount -t tmpfs none /var/spool && mkdir -p /var/spool/cron/crontabs && \
@@ -53,10 +65,15 @@ fn blocks(text: &str) -> Vec<(&str, &str)> {
     blocks.filter_map(|block| block.split_once('\n')).collect()
 }
 
-/// Returns the blocks of code under a heading.
+/// Returns the blocks of code under a heading of the [`COLLECTIONS`].
 #[track_caller]
 fn recipe(title: &str) -> Vec<&'static str> {
-    recipe_in(PAGE, title)
+    let heading = format!("\n## {title}");
+    let mut pages = COLLECTIONS.into_iter().filter(|it| it.contains(&heading));
+    let (Some(page), None) = (pages.next(), pages.next()) else {
+        panic!("exactly one page should have the recipe {title:?}");
+    };
+    recipe_in(page, title)
 }
 
 #[track_caller]
@@ -222,7 +239,7 @@ fn the_schema_file_commits_whatever_the_session_does_by_itself() {
 }
 
 #[test]
-fn the_dialogue_asks_what_the_setup_page_shows_and_writes_the_standard_entry() {
+fn the_dialogue_asks_what_the_manual_shows_and_writes_the_standard_entry() {
     let host = Host::with_crontab_and(TestStore::on_one_server(), "0 2 * * * /opt/report.sh\n");
     let (home, password) = (host.store.file(""), host.store.file("password"));
     fs::write(&password, PASSWORD).expect("a file");
@@ -387,7 +404,7 @@ fn the_times_for_systemd_timers_exist_all_year() {
         }
     }
     let frequent = "--every '*:0/15 UTC'";
-    assert!(PAGE.contains(frequent));
+    assert!(OTHER_SCHEDULES.contains(frequent));
     let run = format!("dblock run {frequent} --key sync --trigger manual -- true");
     Host::new(&[]).call(&run).run().code(0);
 }
@@ -440,7 +457,8 @@ fn a_job_that_a_deployment_has_put_off_starts_the_new_release() {
 #[test]
 fn a_line_for_anacron() {
     let host = Host::new(&["report.sh"]);
-    let line = recipe("anacron")[0].lines().last().expect("a line");
+    let anacrontab = recipe_in(OTHER_SCHEDULES, "Hosts that are not always on")[0];
+    let line = anacrontab.lines().last().expect("a line");
     let command: Vec<&str> = line.split_whitespace().skip(3).collect();
     let command = command.join(" ").replace("/opt/", "");
     // It is about noon, so both starts are half a day late for `@daily`.
@@ -501,14 +519,14 @@ fn a_lock_lasts_across_several_ci_jobs() {
 
     // A pipeline is cancelled, and somebody notices that in time.
     run_job("lock").code(0);
-    let release = inline_code(PAGE, "dblock force-release staging");
+    let release = inline_code(CI, "dblock force-release staging");
     host.call(&format!("{release} --yes")).run().code(0);
 
     // The next time, nobody does.
     run_job("lock").code(0);
     host.store.expire("staging");
     host.call("dblock alert | grep 'HOST DIED'").run().code(0);
-    host.call(inline_code(PAGE, "dblock resolve staging"))
+    host.call(inline_code(CI, "dblock resolve staging"))
         .run()
         .code(0);
     host.call("dblock status --check").run().code(0);

@@ -1,16 +1,14 @@
-//! The runbooks of docs/tasks.md that move dblock's database, or drop it.
+//! The runbooks of docs/operating.md that move dblock's database, or drop it.
 
 use nix::sys::signal::Signal;
 
-use super::{Host, recipe_in};
+use super::{Host, OPERATING, recipe_in};
 use crate::store::clusters::pair::Pair;
 use crate::support::dblock::Dblock;
 use crate::support::postgres::{Postgres, SUPERUSER};
 use crate::support::server::{Make, Server, mysql_root};
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, wait};
-
-const PAGE: &str = include_str!("../../../docs/tasks.md");
 
 const SERVICE: &str = "exec dblock run --service --key worker -- sh -c 'echo $$; exec sleep 600'";
 
@@ -38,7 +36,7 @@ fn client(make: Make, program: &str, server: &Server) -> String {
 /// Follows the runbook for MySQL and MariaDB, with the clients of one make.
 fn move_with_clients_of(make: Make, old: TestStore<'static>, new: &TestStore<'_>) {
     let (from, to) = (old.database(), new.database());
-    let copy = recipe_in(PAGE, "Move to another database")[2]
+    let copy = recipe_in(OPERATING, "Move to another database")[2]
         .replace(
             "mysqldump --host db1 --user root -p",
             &client(make, "mysqldump", from.server()),
@@ -119,7 +117,7 @@ fn no_job_runs_twice_in_a_move_to_another_postgres() {
         server.place().display(),
         server.port()
     );
-    let copy = recipe_in(PAGE, "Move to another database")[3]
+    let copy = recipe_in(OPERATING, "Move to another database")[3]
         .replace("--host db1 --username postgres", &login)
         .replace("--host db2 --username postgres", &login)
         .replace(
@@ -137,7 +135,8 @@ fn no_job_runs_twice_in_a_move_to_another_postgres() {
 
 /// Follows the runbook while a job becomes due, and its host waits with the old URL.
 fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
-    let [block, wait_for_jobs, _, _, unblock] = recipe_in(PAGE, "Move to another database")[..]
+    let [block, wait_for_jobs, _, _, unblock] =
+        recipe_in(OPERATING, "Move to another database")[..]
     else {
         panic!("the runbook has other steps than this test knows");
     };
@@ -203,7 +202,7 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
 
 /// Returns the last command of "Stop using dblock" for this client.
 fn command_that_drops_the_database(client: &str) -> &'static str {
-    let mut commands = recipe_in(PAGE, "Stop using dblock")[1].lines();
+    let mut commands = recipe_in(OPERATING, "Stop using dblock")[1].lines();
     commands
         .find(|line| line.starts_with(client))
         .expect(client)

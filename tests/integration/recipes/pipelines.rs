@@ -1,11 +1,11 @@
-//! The lines of docs/pipelines.md.
+//! The lines of docs/pipelines.md, and those of docs/ci.md that order deployments.
 
 use std::fs;
 use std::time::Duration;
 
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
-use super::{Host, inline_code, recipe_in};
+use super::{CI, Host, inline_code, recipe};
 use crate::support::host_names::may_name_hosts;
 use crate::support::ports::free_port;
 use crate::support::postgres::{Database, Postgres};
@@ -14,10 +14,8 @@ use crate::support::running::Running;
 use crate::support::store::{Gate, TestStore};
 use crate::support::{PASSWORD, wait};
 
-const PAGE: &str = include_str!("../../../docs/pipelines.md");
-
 fn line(title: &str) -> &'static str {
-    recipe_in(PAGE, title)[0]
+    recipe(title)[0]
 }
 
 #[test]
@@ -58,7 +56,7 @@ fn an_init_container_that_is_told_to_stop_starts_no_migration() {
         return;
     }
     let host = Host::with(TestStore::on_one_server(), &["migrate"]);
-    let mut lines = recipe_in(PAGE, "Migrate once")[1].lines();
+    let mut lines = recipe("Migrate once")[1].lines();
     let command = lines.find_map(|line| line.trim().strip_prefix("command: "));
     let command: Vec<String> = serde_json::from_str(command.expect("a command")).expect("an array");
     let container = || {
@@ -245,7 +243,7 @@ fn if_the_newest_build_is_cancelled_an_older_one_deploys_only_after_retire() {
     older.wait().code(79);
     assert_eq!(host.calls(), "1\n");
 
-    host.call(inline_code(PAGE, "dblock retire newest"))
+    host.call(inline_code(CI, "dblock retire newest"))
         .run()
         .code(0);
     build("2").wait().code(0).stdout("2\n");
@@ -254,7 +252,7 @@ fn if_the_newest_build_is_cancelled_an_older_one_deploys_only_after_retire() {
 #[test]
 fn during_a_freeze_only_the_fix_deploys_and_not_beside_a_running_build() {
     let (host, gate) = host_that_deploys();
-    let [in_ci, by_hand] = recipe_in(PAGE, "Deploy a fix")[..] else {
+    let [in_ci, by_hand] = recipe("Deploy a fix")[..] else {
         panic!("two blocks are expected");
     };
     let mut running = start_build(&host, in_ci, "1");
@@ -269,7 +267,7 @@ fn during_a_freeze_only_the_fix_deploys_and_not_beside_a_running_build() {
     fix.wait().code(0);
     assert_eq!(host.calls(), "1\nfix\n");
 
-    host.call(inline_code(PAGE, "dblock unblock freeze"))
+    host.call(inline_code(CI, "dblock unblock freeze"))
         .run()
         .code(0);
     waiting.wait().code(0).stdout("2\n");
@@ -279,7 +277,7 @@ fn during_a_freeze_only_the_fix_deploys_and_not_beside_a_running_build() {
 fn a_freeze_that_is_failing_after_the_fix_can_be_resolved() {
     let host = Host::with(TestStore::on_one_server(), &[]);
     host.program("deploy.sh", "#!/bin/sh\n[ \"$GITHUB_RUN_NUMBER\" = fix ]");
-    let [in_ci, by_hand] = recipe_in(PAGE, "Deploy a fix")[..] else {
+    let [in_ci, by_hand] = recipe("Deploy a fix")[..] else {
         panic!("two blocks are expected");
     };
     for number in ["1", "2"] {

@@ -6,7 +6,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use super::alerts::Service;
-use super::{cron_command, inline_code, recipe, recipe_in};
+use super::{DEPLOYING, MONITORING, cron_command, inline_code, recipe, recipe_in};
 use crate::support::cron_host::CronHost;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::skip::skipped;
@@ -14,7 +14,6 @@ use crate::support::store::TestStore;
 use crate::support::{PASSWORD, wait};
 
 const ALERTS: &str = include_str!("../../../docs/alerts.md");
-const RECIPES: &str = include_str!("../../../docs/recipes.md");
 
 struct Site {
     // The host comes first, so that it is gone before its store is.
@@ -112,8 +111,13 @@ impl Site {
     /// Creates an alert script as its recipe says, for `deploy` or for root.
     fn install_script(&self, name: &str, user: &str, text: &str) {
         let path = format!("/usr/local/bin/{name}");
+        let page = if name == "tell-slack" {
+            ALERTS
+        } else {
+            MONITORING
+        };
         let create = inline_code(
-            ALERTS,
+            page,
             &format!("sudo install -m 700 -o deploy /dev/null {path}"),
         );
         let create = create.replace("sudo ", "").replace("deploy", user);
@@ -144,9 +148,12 @@ fn some_jobs_page_and_the_others_are_mailed() {
         return;
     };
     let service = Service::start();
-    let script = service.instead_of("events.pagerduty.com", recipe_in(ALERTS, "PagerDuty")[1]);
+    let script = service.instead_of(
+        "events.pagerduty.com",
+        recipe_in(MONITORING, "PagerDuty")[1],
+    );
     site.install_script("tell-pagerduty", "deploy", &script);
-    let entries = site.install_crontab(recipe_in(ALERTS, "Page for some jobs")[0]);
+    let entries = site.install_crontab(recipe_in(MONITORING, "Page for some jobs")[0]);
     let [pager, mail] = &entries[..] else {
         panic!("two entries are expected");
     };
@@ -202,7 +209,7 @@ fn a_dynamic_user_can_run_the_slack_script_of_root() {
     let script = slack.instead_of("hooks.slack.com", recipe_in(ALERTS, "Slack")[1]);
     site.install_script("tell-slack", "root", &script);
 
-    let unit = recipe_in(ALERTS, "A host without cron")[0].replace("%n", "unit");
+    let unit = recipe_in(MONITORING, "A host without cron")[0].replace("%n", "unit");
     let settings = |name| unit.lines().filter_map(move |line| line.strip_prefix(name));
     let mut preparation = "install -d -o nobody /var/lib/dblock-alert".to_owned();
     for credential in settings("LoadCredential=") {
@@ -233,7 +240,7 @@ fn site_that_deploys(deploy: &str) -> Option<(Site, &'static str)> {
     site.program("/home/deploy/deploy.sh", deploy);
     Some((
         site,
-        inline_code(RECIPES, "dblock run --key deploy --wait 10m --pass"),
+        inline_code(DEPLOYING, "dblock run --key deploy --wait 10m --pass"),
     ))
 }
 
@@ -436,7 +443,7 @@ fn the_cron_job_for_alerts_reports_an_outage_once_from_an_image_without_root() {
     let Some(site) = Site::with_server() else {
         return;
     };
-    let manifest = recipe_in(ALERTS, "Kubernetes")[0];
+    let manifest = recipe_in(MONITORING, "Kubernetes")[0];
     let value = |name: &str| {
         let (_, rest) = manifest.split_once(name).expect(name);
         rest.split('}').next().expect("a value")

@@ -162,7 +162,10 @@ fn the_set_up_of_staging_does_not_lock_production_out() {
 
     site.paste("production", &steps.join("\n"));
     let staging = steps.join("\n").replace("jobs@db1/ops", place);
-    site.paste("staging", &staging.replace("USER jobs", &format!("USER {user}")));
+    site.paste(
+        "staging",
+        &staging.replace("USER jobs", &format!("USER {user}")),
+    );
 
     for name in ["production", "staging"] {
         let run = site.on(name, "dblock run --key report --every 1d -- echo ran");

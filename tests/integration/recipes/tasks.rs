@@ -36,10 +36,11 @@ fn each_answer_shows_what_its_command_prints() {
     }
 
     let morning = Morning::after_a_failure();
-    // Whether this table has the column WAITED depends on the machine's speed.
-    let (commands, shown) = session(recipe_in(PAGE, "What has run")[0]);
-    let history = morning.in_terminal(commands[0]).run().code(0);
-    assert_eq!(history.text().lines().last(), shown.lines().last());
+    for command in ["report", "--timeline", "--summary"] {
+        let command = inline_code(PAGE, &format!("dblock history {command}"));
+        let history = morning.in_terminal(command).run().code(0);
+        assert!(history.text().contains("report"), "{history:?}");
+    }
     for task in [
         "Is everything",
         "What runs next",

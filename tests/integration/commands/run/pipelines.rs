@@ -1,4 +1,4 @@
-//! `--once`, `--order`, `--shared`, nested locks and long stops. See docs/pipelines.md.
+//! `--once`, `--order`, `--shared`, nested locks and long stops. See docs/pipelines.md and docs/ci.md.
 
 use std::fs;
 use std::path::Path;
