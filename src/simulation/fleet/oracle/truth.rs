@@ -139,7 +139,7 @@ impl<'a> Truth<'a> {
         // docs/reference/run-schedules.md#running-a-job-by-hand: a success without --every makes up for a due time.
         let has_ended_in_period =
             (due.at..due.next).contains(&run.life.end) || run.life.contains(&due.at);
-        // docs/reference/run-schedules.md#schedules-and-due-times: after a success, a job with an interval is skipped
+        // docs/reference/run-schedules.md#intervals: after a success, a job with an interval is skipped
         // for up to three quarters of the interval.
         // docs/reference/run-schedules.md#several-entries-for-one-key: two entries share a run if their times are
         // close, as an edited entry and its former self do.
