@@ -101,7 +101,7 @@ fn should_have_run(truth: &Truth<'_>, rival: &Start, run: &Run, winner: &Start) 
         || (has_joined(truth, rival) && has_joined(truth, winner) && !shares_place(truth, rival))
 }
 
-/// docs/reference/run-schedules.md#preferred-hosts: missing hosts count as one, so a host that returns while an earlier
+/// docs/reference/run-schedules.md#when-hosts-come-and-go: missing hosts count as one, so a host that returns while an earlier
 /// one is still missing starts together with the next.
 fn shares_place(truth: &Truth<'_>, start: &Start) -> bool {
     let has_missed_start = |host| {
@@ -114,7 +114,7 @@ fn shares_place(truth: &Truth<'_>, start: &Start) -> bool {
     has_missed_start(start.host) && (truth.job.preferred_hosts..start.host).any(has_missed_start)
 }
 
-/// docs/reference/run-schedules.md#preferred-hosts: a host that has missed eight due times is new again, and so is a
+/// docs/reference/run-schedules.md#when-hosts-come-and-go: a host that has missed eight due times is new again, and so is a
 /// missing one that was seen only once. A job notes its hosts at most once an hour.
 fn has_joined(truth: &Truth<'_>, start: &Start) -> bool {
     let mut seen = earlier_starts(truth, start).map(|it| it.life.start);
