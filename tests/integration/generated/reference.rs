@@ -330,10 +330,7 @@ fn prose(line: &str, file: &str, page: &Page, all: &[Page]) -> String {
                 anchor(title)
             );
             let place = format!(" in {}", link_to(other));
-            text = text.replace(
-                &format!("see {title}{place}"),
-                &format!("see {link}{place}"),
-            );
+            text = text.replace(&format!("see {title}{place}"), &format!("see {link}"));
         }
     }
     for title in page.titles() {
