@@ -26,7 +26,7 @@ The pages on commands have the same text as the man pages. [The manual](../READM
 ";
 
 /// A shorter page needs no list of its sections.
-const MOST_WORDS_WITHOUT_CONTENTS: usize = 1000;
+const MOST_WORDS_WITHOUT_CONTENTS: usize = 2000;
 
 /// The words in titles that keep their capitals.
 const PROPER_NAMES: [&str; 4] = ["JSON", "MySQL", "PostgreSQL", "SQL"];
