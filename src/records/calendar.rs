@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use croner::{Cron, CronError};
-use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
+use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ZonedDateTime};
 
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment};
+use crate::system::zones::named_zone;
 
 /// The last moment of 2023. The choice is arbitrary, but must be the same on every host.
 const SAMPLE_START: HostTime = HostTime::from_unix_millis(1_704_067_199_999);
@@ -289,13 +290,6 @@ impl FromStr for Calendar {
             zone,
         })
     }
-}
-
-/// Finds a zone in the host's files, or else among those that are built in.
-pub(crate) fn named_zone(name: &str) -> Option<TimeZone> {
-    TimeZone::get(name)
-        .or_else(|_| TimeZoneDatabase::bundled().get(name))
-        .ok()
 }
 
 fn parse_line(fields: &[&str]) -> Result<Line, String> {

@@ -27,7 +27,7 @@ mod stamp;
 mod timetable;
 pub(crate) mod variants;
 
-pub(crate) use calendar::{Calendar, named_zone};
+pub(crate) use calendar::Calendar;
 pub(crate) use due_times::{COMMAND_IDS_MAX, CommandDifference, DueRecord, WrongClock};
 pub(crate) use format::codec::keep_last;
 pub(crate) use format::conversion::Conversion;
