@@ -22,10 +22,10 @@ pub(crate) fn measure(report: &mut Report) {
         ),
         ("MariaDB", mariadb.url()),
     ] {
-        let own = count(&crate::program(), &url);
+        let own = count_plain_run(&crate::program(), &url);
         let facts = match &release {
             Some(release) => {
-                let other = count(Path::new(release), &url);
+                let other = count_plain_run(Path::new(release), &url);
                 format!("{own} / the other dblock: {other}")
             }
             None => own.to_string(),
@@ -34,19 +34,22 @@ pub(crate) fn measure(report: &mut Report) {
     }
 }
 
-/// Counts the instructions of dblock's own process, with all its threads.
-fn count(program: &Path, url: &str) -> u64 {
+fn count_plain_run(program: &Path, url: &str) -> u64 {
     let mut run = (dblock_at(program.into(), "dblock", url.to_owned()).run)("true");
     // The first run may have to create the store.
     assert!(run.status().expect("dblock can be started").success());
+    count(&run)
+}
 
+/// Counts the instructions of dblock's own process, with all its threads.
+pub(crate) fn count(run: &Command) -> u64 {
     let files = cleanup::directory();
     let variables = run
         .get_envs()
         .filter_map(|(name, value)| Some((name, value?)));
     let mut callgrind = Command::new("valgrind")
         .args(["--quiet", "--tool=callgrind", "--callgrind-out-file=%p"])
-        .arg(program)
+        .arg(run.get_program())
         .args(run.get_args())
         .env_clear()
         .envs(variables)

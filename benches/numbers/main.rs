@@ -25,6 +25,8 @@ mod kill;
 mod memory;
 mod queue;
 mod report;
+mod scheduled;
+mod servers;
 mod standby;
 mod statements;
 mod stores;
@@ -50,6 +52,7 @@ type Group = (&'static str, fn(&mut Report));
 
 const GROUPS: &[Group] = &[
     ("stores", stores::measure),
+    ("scheduled", scheduled::measure),
     ("instructions", instructions::measure),
     ("queue", queue::measure),
     ("memory", memory::measure),

@@ -1,19 +1,14 @@
 //! What a lock costs on each store, beside the tools that people use there.
 
-use std::env;
 use std::fs;
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
 use crate::report::{Goal, Report};
-use crate::support::database::Database;
-use crate::support::postgres::{self, Mode, Pool, Postgres};
-use crate::support::redis::{Redis, quorum};
-use crate::support::server::Server;
-use crate::support::zookeeper::ZooKeeper;
-use crate::support::{PASSWORD, cleanup, etcd, wait};
-use crate::turns::{self, Turns};
+use crate::servers::Servers;
+use crate::support::wait;
+use crate::turns::{self, Program, Turns};
 use crate::ways::{Way, advisory_lock, dblock, etcdctl, flock, get_lock, redis_cli};
 
 /// How long a program gets to start waiting, because not every tool reports that.
@@ -23,39 +18,23 @@ const HALF: Goal = Goal::Times(0.5);
 
 /// A run with a job that does nothing, and the time from job to job.
 pub(crate) fn measure(report: &mut Report) {
-    let files = cleanup::directory();
+    let servers = Servers::start();
+    let files = &servers.files;
     let lock = files.path().join("lock");
-    let file = format!("sqlite:{}", files.path().join("locks.db").display());
-    let mariadb = Database::new(Server::shared());
-    let postgres = postgres::Database::new(Postgres::shared());
-    // Logins must have their real cost; the tests use a cheaper hash.
-    let user = postgres.user();
-    postgres.query(&format!("ALTER ROLE {user} PASSWORD '{PASSWORD}'"));
-    let pool = Pool::shared(Mode::Transaction);
-    let redis: Vec<Redis> = (0..3).map(|_| Redis::start(&[])).collect();
-    // The tests turn it off, but MariaDB also waits for the disk.
-    let etcd = etcd::Etcd::start(&["--unsafe-no-fsync=false"]);
-    let zookeeper = ZooKeeper::start();
+    let mut stores = servers
+        .stores()
+        .into_iter()
+        .map(|(name, url)| dblock(name, url));
 
-    for (goal, ways) in [
-        (
-            Goal::Times(2.0),
-            [dblock("embedded store", file), flock(&lock)],
-        ),
-        (HALF, [dblock("MariaDB", mariadb.url()), get_lock(&mariadb)]),
-        (
-            Goal::Times(0.67),
-            [
-                dblock("PostgreSQL", postgres.url()),
-                advisory_lock(&postgres),
-            ],
-        ),
-        (HALF, [dblock("etcd", etcd.url()), etcdctl(etcd.port())]),
-        (
-            HALF,
-            [dblock("Redis", redis[0].url(0)), redis_cli(redis[0].port())],
-        ),
-    ] {
+    let baselines = [
+        (Goal::Times(2.0), flock(&lock)),
+        (HALF, get_lock(&servers.mariadb)),
+        (Goal::Times(0.67), advisory_lock(&servers.postgres)),
+        (HALF, etcdctl(servers.etcd.port())),
+        (HALF, redis_cli(servers.redis[0].port())),
+    ];
+    for ((goal, baseline), own) in baselines.into_iter().zip(&mut stores) {
+        let ways = [own, baseline];
         let (runs, waits) = time(&ways, files.path());
         report.row(
             &format!("{} / {}", ways[0].name, ways[1].name),
@@ -68,15 +47,7 @@ pub(crate) fn measure(report: &mut Report) {
         );
     }
 
-    let ways = [
-        dblock(
-            "MariaDB with lock=row",
-            format!("{}&lock=row", mariadb.url()),
-        ),
-        dblock("PostgreSQL through pgbouncer", postgres.url_at(pool.port())),
-        dblock("three Redis (quorum)", quorum(&redis, 1, "0s")),
-        dblock("ZooKeeper", zookeeper.url("bench")),
-    ];
+    let ways = Vec::from_iter(stores);
     let (runs, waits) = time(&ways, files.path());
     for ((way, run), wait) in ways.iter().zip(runs).zip(waits) {
         report.note(way.name, &format!("{run}; job to job {wait}"));
@@ -85,11 +56,11 @@ pub(crate) fn measure(report: &mut Report) {
 
 /// Returns the durations of each way's runs, and of its hand-offs.
 fn time(ways: &[Way<'_>], files: &Path) -> (Vec<Turns>, Vec<Turns>) {
-    let count = env::var("DBLOCK_BENCH_TURNS").map_or(300, |text| {
-        let count: u32 = text.parse().expect("DBLOCK_BENCH_TURNS is a whole number");
-        count.max(1)
-    });
-    let runs = turns::take(ways.iter().map(|way| (way.run)("true")).collect(), count);
+    let count = turns::count();
+    let programs = ways
+        .iter()
+        .map(|way| -> Program<'_> { Box::new(|_| (way.run)("true")) });
+    let runs = turns::take(programs.collect(), count);
     (runs, hand_off(ways, files, count.div_ceil(20)))
 }
 

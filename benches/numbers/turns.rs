@@ -5,7 +5,10 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Warm-up rounds, in which caches fill and files are created.
-const WARM_UP: u32 = 5;
+pub(crate) const WARM_UP: u32 = 5;
+
+/// Returns the command for a turn, given its number.
+pub(crate) type Program<'a> = Box<dyn Fn(u32) -> Command + 'a>;
 
 /// Durations of one program's turns, sorted.
 pub(crate) struct Turns(Vec<Duration>);
@@ -44,17 +47,21 @@ impl fmt::Display for Turns {
     }
 }
 
+/// Returns how many turns each program gets.
+pub(crate) fn count() -> u32 {
+    std::env::var("DBLOCK_BENCH_TURNS").map_or(300, |text| {
+        let count: u32 = text.parse().expect("DBLOCK_BENCH_TURNS is a whole number");
+        count.max(1)
+    })
+}
+
 /// Runs the programs in rotation, and returns the wall-clock durations of each.
-pub(crate) fn take(mut programs: Vec<Command>, turns: u32) -> Vec<Turns> {
-    for program in &mut programs {
-        program
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::inherit());
-    }
+pub(crate) fn take(programs: Vec<Program<'_>>, turns: u32) -> Vec<Turns> {
     let mut taken: Vec<Vec<Duration>> = vec![Vec::new(); programs.len()];
     for turn in 0..WARM_UP + turns {
-        for (program, durations) in programs.iter_mut().zip(&mut taken) {
+        for (program, durations) in programs.iter().zip(&mut taken) {
+            let mut program = program(turn);
+            program.stdin(Stdio::null()).stdout(Stdio::null());
             let begin = Instant::now();
             let status = program.status().expect("the program can be started");
             let took = begin.elapsed();

@@ -69,11 +69,19 @@ pub(crate) fn dblock(name: &'static str, url: String) -> Way<'static> {
 
 pub(crate) fn dblock_at(program: PathBuf, name: &'static str, url: String) -> Way<'static> {
     Way::new(name, move |job| {
-        let mut run = command(&program);
-        run.args(["run", "--wait", "--key", "k", "--", "sh", "-c", job]);
-        run.env("DBLOCK_URL", &url).env(PASSWORD_VARIABLE, PASSWORD);
+        let mut run = dblock_run(&program, &url);
+        run.args(["--wait", "--key", "k", "--", "sh", "-c", job]);
         run
     })
+}
+
+/// Returns `dblock run` for a store, without further options.
+pub(crate) fn dblock_run(program: &Path, url: &str) -> Command {
+    let mut run = command(program);
+    run.arg("run")
+        .env("DBLOCK_URL", url)
+        .env(PASSWORD_VARIABLE, PASSWORD);
+    run
 }
 
 pub(crate) fn flock(file: &Path) -> Way<'_> {
