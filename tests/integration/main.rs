@@ -76,6 +76,7 @@ mod store {
     mod lock_file;
     mod logins;
     mod postgres;
+    mod queue_length;
     mod redis;
     mod row_count;
     mod row_lock;

@@ -18,6 +18,9 @@ pub(super) struct Body {
     // kv/range
     pub(super) kvs: Vec<KeyValue>,
     pub(super) more: bool,
+    /// How many keys the range has, including those that a filter or a limit has left out of `kvs`.
+    #[serde(deserialize_with = "number")]
+    pub(super) count: u64,
     // kv/txn
     pub(super) succeeded: bool,
     pub(super) responses: Vec<Body>,

@@ -46,6 +46,15 @@ pub(super) fn slots_range(key: &Key) -> Value {
     range(&format!("{start}live:"), &format!("{start}slot;"))
 }
 
+/// Returns the range of the waiters up to the one with this mark. A waiter's mark is the revision
+/// that created its key.
+pub(super) fn waiters_range(key: &Key, last_mark: u64) -> Value {
+    let start = format!("{PREFIX}{key}\0");
+    let mut waiters = range(&format!("{start}waiter:"), &format!("{start}waiter;"));
+    waiters["max_create_revision"] = json!(last_mark.to_string());
+    waiters
+}
+
 /// Returns the position after everything under a key.
 fn position_after(key: &Key) -> String {
     format!("{PREFIX}{key}\u{1}")

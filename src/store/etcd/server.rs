@@ -7,7 +7,7 @@ use serde_json::json;
 use super::client::Gateway;
 use super::examine::examine;
 use super::json::{Body, KeyValue, encode_base64};
-use super::txn::{LeaseAction, build_txn, lease_action, omits_waiters};
+use super::txn::{LeaseAction, build_txn, covered_ranges, lease_action, omits_waiters};
 use super::{error, keys, watch};
 use crate::lock::{Key, Owner};
 use crate::store::kv::{
@@ -35,8 +35,10 @@ impl EtcdBackend {
     fn snapshot_from_body(&self, key: &Key, body: Body) -> Snapshot {
         let now = self.0.now();
         let mut pairs = body.kvs;
+        let mut left_out = 0;
         for response in body.responses {
             if let Some(range) = response.response_range {
+                left_out += range.count.saturating_sub(range.kvs.len() as u64);
                 pairs.extend(range.kvs);
             }
         }
@@ -44,16 +46,16 @@ impl EtcdBackend {
         let mut snapshot = keys::parse_snapshots(&pairs, now)
             .pop()
             .unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
+        snapshot.waiters_left_out = left_out;
         snapshot.revision = body.header.map(|header| header.revision);
         snapshot
     }
 
     fn read(&mut self, old: &Snapshot) -> Result<Snapshot> {
-        let answer = if old.only_slots.is_empty() {
-            self.0.ask("kv/range", &keys::key_range(&old.key))?
-        } else {
+        let answer = match covered_ranges(old).as_slice() {
+            [range] => self.0.ask("kv/range", range)?,
             // Only a transaction can read several ranges.
-            self.0.ask("kv/txn", &build_txn(old, self.0.now(), &[]))?
+            _ => self.0.ask("kv/txn", &build_txn(old, self.0.now(), &[]))?,
         };
         Ok(self.snapshot_from_body(&old.key, answer))
     }

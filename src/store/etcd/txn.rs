@@ -78,7 +78,8 @@ pub(super) fn build_txn(
     }
 
     let reads = reread_requests(snapshot);
-    if omits_waiters(snapshot, changes.iter().map(|(change, _)| *change)) {
+    let is_read = changes.is_empty();
+    if !is_read && omits_waiters(snapshot, changes.iter().map(|(change, _)| *change)) {
         success.push(json!({"request_range": keys::slots_range(&snapshot.key)}));
     } else {
         success.extend(reads.clone());
@@ -100,16 +101,24 @@ pub(super) fn omits_waiters<'a>(
 
 /// Returns the requests that read the cells of a snapshot again.
 fn reread_requests(snapshot: &Snapshot) -> Vec<Value> {
-    if snapshot.only_slots.is_empty() {
-        return vec![json!({"request_range": keys::key_range(&snapshot.key)})];
-    }
-
-    snapshot
-        .only_slots
-        .iter()
-        .map(|slot| keys::cell_key(&snapshot.key, &CellName::Slot(*slot)))
-        .map(|key| json!({"request_range": {"key": encode_base64(key)}}))
+    covered_ranges(snapshot)
+        .into_iter()
+        .map(|range| json!({"request_range": range}))
         .collect()
+}
+
+/// Returns the ranges of the cells that a snapshot covers.
+pub(super) fn covered_ranges(snapshot: &Snapshot) -> Vec<Value> {
+    let key = &snapshot.key;
+    match (snapshot.only_slots.as_slice(), snapshot.only_waiters_up_to) {
+        ([], None) => vec![keys::key_range(key)],
+        ([], Some(mark)) => vec![keys::slots_range(key), keys::waiters_range(key, mark)],
+        (slots, _) => slots
+            .iter()
+            .map(|slot| keys::cell_key(key, &CellName::Slot(*slot)))
+            .map(|key| json!({"key": encode_base64(key)}))
+            .collect(),
+    }
 }
 
 /// Returns the request that sets an encoded key, or deletes it if there is no value.

@@ -24,8 +24,9 @@ pub(crate) trait KvBackend: Debug + Send {
     /// Applies all `changes` to the key of `snapshot` atomically. Applies none if a cell is not as
     /// expected, if the snapshot is too old to rely on, or if they grant a lease while the server
     /// is [closed](Snapshot::closed). With no `changes`, this only reads the key. The answer has
-    /// all cells of the key, or at least those in [`Snapshot::only_slots`]. Unless it writes a
-    /// waiter's cell, a change that succeeds may answer with the waiters of `snapshot`.
+    /// all cells of the key, or at least those that [`Snapshot::only_slots`] and
+    /// [`Snapshot::only_waiters_up_to`] ask for. Unless it writes a waiter's cell, a change that
+    /// succeeds may answer with the waiters of `snapshot`.
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<ChangeOutcome>;
 
     /// Waits until the replicas have everything that the server has stored. A change that
@@ -130,6 +131,11 @@ pub(crate) struct Snapshot {
     /// Unless this is empty, the cells outside these slots may be missing. That is only for records,
     /// such as a few of a ledger's thousand pages. A decision about a lease needs all cells.
     pub(crate) only_slots: Vec<u16>,
+    /// If this is set, the waiters with a larger [mark](Cell::mark) may be missing. A waiter sets it
+    /// to its own mark, so that its turn costs the same however many others are behind it.
+    pub(crate) only_waiters_up_to: Option<u64>,
+    /// How many waiters a read has left out for that reason.
+    pub(crate) waiters_left_out: u64,
     /// The version of all cells together, if the server has one.
     pub(crate) revision: Option<i64>,
     pub(crate) freshness: Freshness,
@@ -158,6 +164,8 @@ impl Snapshot {
             closed: Duration::ZERO,
             cells,
             only_slots: Vec::new(),
+            only_waiters_up_to: None,
+            waiters_left_out: 0,
             revision: None,
             freshness: Freshness::Current,
         }
@@ -173,6 +181,17 @@ impl Snapshot {
 
     pub(crate) fn cell(&self, name: &CellName) -> Option<&Cell> {
         self.cells.iter().find(|cell| cell.name == *name)
+    }
+
+    /// Returns whether a new read of this snapshot may skip a cell, judging by its name alone.
+    /// Nobody can join the queue in the middle, so a waiter that is not known to be ahead is behind.
+    pub(crate) fn may_leave_out(&self, name: &CellName) -> bool {
+        match (name, self.only_waiters_up_to) {
+            (CellName::Waiter(_), Some(last)) => {
+                self.cell(name).is_none_or(|cell| cell.mark > last)
+            }
+            _ => false,
+        }
     }
 
     /// Returns whether all cells are as the changes expect.

@@ -1,8 +1,11 @@
 //! The part of key-value servers in [the queue](crate::store::queue): a cell for each waiter.
+//!
+//! A waiter reads the whole queue when it joins. After that it reads only the cells up to its own,
+//! and counts the rest.
 
 use std::time::Duration;
 
-use super::contract::{Freshness, KvBackend, Snapshot};
+use super::contract::{CellName, Freshness, KvBackend, Snapshot};
 use super::quorum::Quorum;
 use super::store::{KvStore, settling_holder};
 use crate::lock::{Holder, Key, Terms, Waiter};
@@ -21,8 +24,11 @@ impl<C: KvBackend> Waiters for KvStore<C> {
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        if let Some(key) = key {
+            return Ok(self.begin_operation().read_with_all_waiters(key)?.waiters());
+        }
         Ok(self
-            .read_snapshots(key)?
+            .read_snapshots(None)?
             .iter()
             .flat_map(Snapshot::waiters)
             .collect())
@@ -43,7 +49,7 @@ impl<C: KvBackend> QueueStore for KvStore<C> {
             let ((), snapshot) =
                 self.decide_and_apply(key, |snapshot| ((), vec![snapshot.waiter_upsert(waiter)]))?;
             if plan.sleep.is_zero() {
-                return Ok(queue_view(&snapshot, waiter));
+                return self.finish_look(snapshot, waiter);
             }
         }
         if !plan.sleep.is_zero() {
@@ -51,11 +57,31 @@ impl<C: KvBackend> QueueStore for KvStore<C> {
             self.cells.sleep(&last_seen, &waiter.id, plan.sleep)?;
         }
 
-        Ok(queue_view(&self.begin_operation().read(key)?, waiter))
+        let snapshot = self.begin_operation().read(key)?;
+        self.finish_look(snapshot, waiter)
     }
 
     /// These servers take thousands of connections, so no waiter is ever far.
     fn disconnect(&mut self) {}
+}
+
+impl<C: KvBackend> KvStore<C> {
+    /// Returns what a waiter sees in the latest snapshot, and limits further reads to its place.
+    fn finish_look(&mut self, mut snapshot: Snapshot, waiter: &Waiter) -> Result<QueueView> {
+        let name = CellName::Waiter(waiter.id.clone());
+        let own_mark = |snapshot: &Snapshot| snapshot.cell(&name).map(|cell| cell.mark);
+
+        // A waiter that has lost its cell goes to the back, behind those that it has not been reading.
+        let has_lost_its_place = snapshot
+            .only_waiters_up_to
+            .is_some_and(|mark| own_mark(&snapshot) != Some(mark));
+        if has_lost_its_place {
+            snapshot = self.read_with_all_waiters(&waiter.key)?;
+        }
+
+        self.ignore_waiters_behind(own_mark(&snapshot));
+        Ok(queue_view(&snapshot, waiter))
+    }
 }
 
 fn queue_view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
@@ -81,7 +107,7 @@ fn queue_view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
         rows,
         place: Some(Place {
             ahead: ahead.len() as u64,
-            waiting: queue.len() as u64,
+            waiting: queue.len() as u64 + snapshot.waiters_left_out,
         }),
         needs_renewal: ahead.len() == queue.len(),
         ahead,

@@ -87,8 +87,21 @@ impl<C: KvBackend> KvStore<C> {
         snapshot
     }
 
+    /// Reads a key. If this client has joined the key's queue, the waiters behind it may be missing.
     pub(super) fn read(&mut self, key: &Key) -> Result<Snapshot> {
         self.read_slots(key, &[])
+    }
+
+    pub(super) fn read_with_all_waiters(&mut self, key: &Key) -> Result<Snapshot> {
+        self.last = None;
+        self.read(key)
+    }
+
+    /// Lets further reads of the cached key leave out the waiters behind the one with this mark.
+    pub(super) fn ignore_waiters_behind(&mut self, mark: Option<u64>) {
+        if let Some((snapshot, _)) = &mut self.last {
+            snapshot.only_waiters_up_to = mark;
+        }
     }
 
     /// Reads the cells in some slots of a key, or all cells if `slots` is empty.
@@ -96,7 +109,7 @@ impl<C: KvBackend> KvStore<C> {
         self.limit_cache_freshness(Freshness::Guess);
         let wanted = Snapshot {
             only_slots: slots.to_vec(),
-            ..Snapshot::unused(key)
+            ..self.cached_snapshot(key)
         };
 
         let (_, snapshot) = self.change(&wanted, &[])?;
@@ -159,6 +172,7 @@ impl<C: KvBackend> KvStore<C> {
 
         let (is_done, mut after) = answer?;
         after.only_slots.clone_from(&snapshot.only_slots);
+        after.only_waiters_up_to = snapshot.only_waiters_up_to;
         Ok((is_done, after))
     }
 
@@ -274,7 +288,7 @@ impl<C: KvBackend> KvStore<C> {
         let are_all_known = self.own.is_some()
             && self.cached_snapshot(key).waiter_removals(owners).len() == owners.len();
         if !are_all_known {
-            self.read(key)?;
+            self.read_with_all_waiters(key)?;
         }
 
         self.decide_and_apply(key, |snapshot| {
@@ -368,7 +382,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
         // The cached snapshot may lack waiters, and rows left by earlier attempts.
         if request.yields || !request.former.is_empty() {
-            let snapshot = self.read(&request.key)?;
+            let snapshot = self.read_with_all_waiters(&request.key)?;
             if request.yields && !snapshot.waiters().is_empty() {
                 return Ok(Acquired::Queued(snapshot.holders()));
             }

@@ -254,8 +254,15 @@ impl ZooKeeperBackend {
             };
         }
 
-        let keys = NodesByKey::from([(key.clone(), nodes.unwrap_or_default())]);
+        // Each node takes a request of its own.
+        let (left_out, wanted): (Vec<_>, Vec<_>) = nodes
+            .into_iter()
+            .flatten()
+            .partition(|(_, name)| old.may_leave_out(name));
+
+        let keys = NodesByKey::from([(key.clone(), wanted)]);
         let mut snapshot = self.read_cells(keys)?.remove(0);
+        snapshot.waiters_left_out = left_out.len() as u64;
         snapshot.revision = revision;
         Ok(snapshot)
     }
