@@ -15,12 +15,14 @@
 //! | `store.rs` | [`SqlStore`]: the queue, the schedules and the history of the stores with a server |
 //! | `state.rs` | what such a store remembers between calls |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
+//! | `search.rs` | a page of a search for failures or for a host |
 //! | `upgrade.rs` | the findings about tables of an earlier version |
 
 mod columns;
 mod dialect;
 mod optional_columns;
 mod packet;
+mod search;
 mod server;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 mod state;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use super::optional_columns::read_context;
+use super::search::{Examined, SearchedPage, examine_sql};
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, Waiter};
 use crate::store::contract::history::{HostMatch, sorted_entries};
 use crate::store::{
@@ -59,6 +60,11 @@ pub(crate) trait Tables {
         format!("FROM {table} WHERE {which}")
     }
 
+    /// Returns whether the store has an index of the failures of all keys.
+    fn has_index_of_failures(&self) -> bool {
+        false
+    }
+
     /// Reads the latest matching entries of a span, in the order of their ends.
     fn history(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<Vec<Entry>> {
         // For several keys at once, a server would read the entries of all keys in order of time.
@@ -69,25 +75,25 @@ pub(crate) trait Tables {
         let mut entries = sorted_entries(self.select(&queries, |row| row.entry())?);
         // A key may have been named twice.
         entries.dedup();
-        let excess = entries.len().saturating_sub(query.limit as usize);
-        entries.drain(..excess);
+        keep_last(&mut entries, query.limit);
         Ok(entries)
     }
 
     /// Reads a page. Its size counts the rows that are examined, not those that match:
     /// a search for something rare would otherwise outlast the time limit of a call.
     fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
-        let order = sort_direction(span);
-        let share = ENTRIES_PER_PAGE.div_ceil(query.keys.len().max(1));
-
-        let mut edge_queries = Vec::new();
-        for keys in index_ranges(query) {
-            let from = indexed_search_sql(self, keys, query, span);
-            let by_time = Self::SQL.order_by_time_sql(keys, order);
-            edge_queries.push(format!(
-                "SELECT ended_at {from} ORDER BY {by_time} LIMIT 1 OFFSET {share}"
-            ));
+        if is_best_searched_in_one_pass(self, query)
+            && let Some(page) = search_page(self, query, span, host)?
+        {
+            return Ok(page);
         }
+
+        // Find the end of the page in an index alone, which costs little beside reading the rows.
+        let share = share_of_page(query);
+        let edge_queries: Vec<_> = index_ranges(query)
+            .map(|keys| in_order_of_time_sql(self, keys, query, span))
+            .map(|rows| format!("SELECT ended_at {rows} LIMIT 1 OFFSET {share}"))
+            .collect();
         let edges = self.select(&edge_queries, |row| row.number("ended_at"))?;
 
         let (page, rest) = span.split_off_page(edges);
@@ -103,11 +109,8 @@ pub(crate) trait Tables {
             let queries: Vec<_> = batch
                 .chunks(1)
                 .map(|key| {
-                    let from = indexed_search_sql(self, key, &Query::default(), Span::ALL);
-                    let by_time = Self::SQL.order_by_time_sql(key, "DESC");
-                    format!(
-                        "SELECT lock_key, ended_at {from} ORDER BY {by_time} LIMIT 1 OFFSET {offset}"
-                    )
+                    let rows = in_order_of_time_sql(self, key, &Query::default(), Span::ALL);
+                    format!("SELECT lock_key, ended_at {rows} LIMIT 1 OFFSET {offset}")
                 })
                 .collect();
             starts.extend(self.select(&queries, |row| Ok((row.key()?, row.number("ended_at")?)))?);
@@ -291,6 +294,105 @@ pub(crate) trait Tables {
     }
 }
 
+/// Returns whether a query is for [`search_page`]: it has a condition that no index answers, and names
+/// at most one job. Among several, the busiest ends the page, so each pass would examine the rows
+/// of the others again.
+fn is_best_searched_in_one_pass<T: Tables + ?Sized>(tables: &T, query: &Query) -> bool {
+    let are_failures_indexed = query.keys.is_empty() && tables.has_index_of_failures();
+    let needs_filter =
+        query.host.is_some() || (query.ends == Ends::Failed && !are_failures_indexed);
+    let jobs = query
+        .keys
+        .iter()
+        .filter(|key| !Entry::is_key_for_operator_commands(key));
+
+    needs_filter && jobs.count() <= 1
+}
+
+/// Reads a page of [a search](super::search). Returns `None` if the page would lie within one
+/// millisecond.
+fn search_page<T: Tables + ?Sized>(
+    tables: &mut T,
+    query: &Query,
+    span: Span,
+    host: HostMatch,
+) -> Result<Option<HistoryPage>> {
+    // One more, because the last row is left to the next page.
+    let share = share_of_page(query) + 1;
+    let filter = filter_sql(&T::SQL, query, host);
+
+    let mut passes = Vec::new();
+    for (range, keys) in index_ranges(query).enumerate() {
+        let rows = format!(
+            "{} LIMIT {share}",
+            rows_to_examine_sql(tables, keys, query, span)
+        );
+        passes.push(examine_sql(range, &rows, &filter, span));
+    }
+    let examined = tables.select(&passes, Examined::read)?;
+    let Some(SearchedPage { mut hits, rest }) = SearchedPage::from_pass(span, share, &examined)
+    else {
+        return Ok(None);
+    };
+
+    keep_last(&mut hits, query.limit);
+    let entries = read_hits(tables, &hits, query, &filter)?;
+    Ok(Some(HistoryPage { entries, rest }))
+}
+
+/// Like [`in_order_of_time_sql`], for a query that needs more columns than the index has.
+fn rows_to_examine_sql<T: Tables + ?Sized>(
+    tables: &T,
+    keys: &[Key],
+    query: &Query,
+    span: Span,
+) -> String {
+    let [key] = keys else {
+        return in_order_of_time_sql(tables, keys, query, span);
+    };
+
+    // Given a single key with many entries, MariaDB would start every page at the key's newest entry.
+    // With a second key, it starts at the span. No real key is empty.
+    let keys = [key.clone(), Key::from_store(String::new())];
+    let from = indexed_search_sql(tables, &keys, query, span);
+    let order = sort_direction(span);
+    format!("{from} ORDER BY lock_key {order}, ended_at {order}")
+}
+
+/// Reads the entries of [`SearchedPage::hits`].
+fn read_hits<T: Tables + ?Sized>(
+    tables: &mut T,
+    hits: &[(i64, i128)],
+    query: &Query,
+    filter: &str,
+) -> Result<Vec<Entry>> {
+    let (Some(&(first_end, _)), Some(&(last_end, _))) = (hits.first(), hits.last()) else {
+        return Ok(Vec::new());
+    };
+    let table = T::SQL.table("history");
+    let keys = T::SQL.matches_keys_sql(&query.keys);
+    let tokens = join(hits.iter().map(|(_, token)| token.to_string()), ",");
+    // Entries may share a token. And for thousands of tokens alone, PostgreSQL would scan the table.
+    let select = format!(
+        "SELECT * FROM {table} WHERE token IN ({tokens}) \
+         AND {keys} AND ended_at BETWEEN {first_end} AND {last_end} AND {filter}"
+    );
+
+    let mut entries = sorted_entries(tables.select(&[select], |row| row.entry())?);
+    keep_last(&mut entries, query.limit);
+    Ok(entries)
+}
+
+fn keep_last<T>(items: &mut Vec<T>, count: u32) {
+    let excess = items.len().saturating_sub(count as usize);
+    items.drain(..excess);
+}
+
+/// Returns how many rows of each [index range](index_ranges) a page examines.
+fn share_of_page(query: &Query) -> usize {
+    ENTRIES_PER_PAGE.div_ceil(query.keys.len().max(1))
+}
+
 /// Returns the parts of a query that an index keeps in time order: `[a]` and `[b]` for a query of
 /// these two keys. A query without keys has the single part `[]`, which stands for all keys.
 fn index_ranges(query: &Query) -> impl Iterator<Item = &[Key]> {
@@ -319,6 +421,27 @@ fn indexed_search_sql<T: Tables + ?Sized>(
     tables.search_clause(keys, query.ends, &which)
 }
 
+/// Returns [`indexed_search_sql`] with an ORDER BY in the direction of the span.
+fn in_order_of_time_sql<T: Tables + ?Sized>(
+    tables: &T,
+    keys: &[Key],
+    query: &Query,
+    span: Span,
+) -> String {
+    let from = indexed_search_sql(tables, keys, query, span);
+    let by_time = T::SQL.order_by_time_sql(keys, sort_direction(span));
+    format!("{from} ORDER BY {by_time}")
+}
+
+/// Returns the part of a search that no index answers.
+fn filter_sql(sql: &Dialect, query: &Query, host: HostMatch) -> String {
+    let ended = ending_filter_sql(query.ends);
+    match &query.host {
+        Some(name) => format!("{} AND {ended}", sql.matches_host_sql(name, host)),
+        None => ended,
+    }
+}
+
 /// Selects the entries of `keys` that match the rest of a query: the latest if `order` is `DESC`.
 fn select_entries_sql<T: Tables + ?Sized>(
     tables: &T,
@@ -328,15 +451,11 @@ fn select_entries_sql<T: Tables + ?Sized>(
     host: HostMatch,
     order: &str,
 ) -> String {
-    let mut from = indexed_search_sql(tables, keys, query, span);
-    if let Some(name) = &query.host {
-        from += &format!(" AND {}", T::SQL.matches_host_sql(name, host));
-    }
-
-    let ended = ending_filter_sql(query.ends);
+    let from = indexed_search_sql(tables, keys, query, span);
+    let filter = filter_sql(&T::SQL, query, host);
     let limit = query.limit;
     let by_time = T::SQL.order_by_time_sql(keys, order);
-    format!("SELECT * {from} AND {ended} ORDER BY {by_time}, token {order} LIMIT {limit}")
+    format!("SELECT * {from} AND {filter} ORDER BY {by_time}, token {order} LIMIT {limit}")
 }
 
 /// Returns the direction of a span in SQL.

@@ -49,6 +49,10 @@ impl Tables for Transaction<'_> {
         format!("FROM dblock_history {index} WHERE {failures} AND {which}")
     }
 
+    fn has_index_of_failures(&self) -> bool {
+        self.file.is_indexed
+    }
+
     fn latest_entries(
         &mut self,
         searches: &[(Key, Span)],

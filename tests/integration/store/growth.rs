@@ -176,9 +176,7 @@ fn the_failures_of_a_plain_key_are_searched_in_full_only_on_request_on_mariadb()
     }
 }
 
-#[test]
-fn the_cost_follows_the_jobs_with_postgres() {
-    let store = TestStore::postgres();
+fn rows_read_on_postgres_by(store: &TestStore<'_>, script: &str) -> u64 {
     let rows_read = || {
         // A session reports its counters when it ends.
         let sessions = format!(
@@ -195,18 +193,22 @@ fn the_cost_follows_the_jobs_with_postgres() {
         counters[0][0].parse::<u64>().expect("a number")
     };
 
+    // The test's own session reports its reads late, at any moment. So take the lower of two counts.
+    let counts = [(); 2].map(|()| {
+        let before = rows_read();
+        store.shell(script).run().code(0);
+        rows_read() - before
+    });
+    counts[0].min(counts[1])
+}
+
+#[test]
+fn the_cost_follows_the_jobs_with_postgres() {
+    let store = TestStore::postgres();
     assert_cost_follows_jobs(
         &store,
         "CLUSTER dblock_history USING history_end; ANALYZE dblock_history",
-        |script| {
-            // The test's own session reports its reads late, at any moment. So take the lower of two counts.
-            let counts = [(); 2].map(|()| {
-                let before = rows_read();
-                store.shell(script).run().code(0);
-                rows_read() - before
-            });
-            counts[0].min(counts[1])
-        },
+        |script| rows_read_on_postgres_by(&store, script),
     );
 }
 
@@ -221,7 +223,83 @@ fn the_cost_follows_the_jobs_in_a_file() {
     });
 }
 
-on_sql_stores!(a_success_that_the_schedule_does_not_know_is_found);
+const SEARCHED_ENTRIES: u64 = 60_000;
+
+/// Fills the history with the runs of one job, and checks that each search reads them once.
+fn assert_searches_read_each_row_once(
+    store: &TestStore<'_>,
+    analyze: &str,
+    rows_read_by: impl Fn(&str) -> u64,
+) {
+    store.run("first").job("true").run().code(0);
+    let one_in_20000_fails = "CASE n % 20000 WHEN 10000 THEN 1 ELSE 0 END";
+    let minutes = 1..SEARCHED_ENTRIES as u32 + 1;
+    add_entries(store, minutes, "'sync'", one_in_20000_fails);
+    store.query(analyze);
+
+    for (search, matches) in [
+        ("--failed", 3),
+        ("--failed sync", 3),
+        ("--host elsewhere", 0),
+        ("--host elsewhere sync", 0),
+    ] {
+        let found = format!("$(dblock history {search} --json | jq length)");
+        let rows = rows_read_by(&format!("[ {found} = {matches} ]"));
+        // When only a few pages are left, PostgreSQL reads them all and sorts them.
+        assert!(rows <= SEARCHED_ENTRIES + 10_000, "{search}: {rows} rows");
+    }
+}
+
+#[test]
+fn a_search_reads_each_row_once_on_mariadb() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    assert_searches_read_each_row_once(&store, "ANALYZE TABLE dblock_history", |script| {
+        rows_read_by(&store, script)
+    });
+}
+
+#[test]
+fn a_search_reads_each_row_once_with_postgres() {
+    let store = TestStore::postgres();
+    assert_searches_read_each_row_once(&store, "ANALYZE dblock_history", |script| {
+        rows_read_on_postgres_by(&store, script)
+    });
+}
+
+on_sql_stores!(
+    a_search_finds_each_match_once_across_pages,
+    a_success_that_the_schedule_does_not_know_is_found,
+);
+
+/// Entries end three to a millisecond, so pages stop in the middle of one. More than a page of them
+/// have ended in the same millisecond, and there are too many matches to keep in memory.
+fn a_search_finds_each_match_once_across_pages(store: &TestStore<'_>) {
+    store.run("first").job("true").run().code(0);
+    let key = "CASE n % 7 WHEN 0 THEN 'rare' ELSE 'frequent' END";
+    add_entries(store, 1..14_001, key, "n % 2");
+    store.query(
+        "UPDATE dblock_history SET ended_at = \
+         CASE WHEN token BETWEEN 990000 AND 995000 THEN 990000 ELSE token - token % 3 END \
+         WHERE lock_key <> 'first'",
+    );
+    let host = &store.query("SELECT host FROM dblock_history WHERE lock_key = 'first'")[0][0];
+
+    let failed = |n: &u64| n % 2 == 1;
+    let all = Vec::from_iter((1..=14_000).rev().filter(failed));
+    let rare = Vec::from_iter(all.iter().copied().filter(|n| n % 7 == 0));
+    for (search, minutes) in [
+        (&*format!("--limit 9000 --host {host}"), &all[..]),
+        ("--limit 4500 rare frequent rare", &all[2500..]),
+        ("--limit 9000 rare", &rare[..]),
+    ] {
+        let script = format!("dblock history --failed --json {search} | jq '.[].token'");
+        let output = store.shell(&script).run_long().code(0);
+        let tokens = minutes.iter().map(|n| (1_000_000 - n).to_string());
+        let found = output.text().lines().map(|token| token.trim_matches('"'));
+        assert!(found.eq(tokens), "{search}");
+    }
+}
 
 /// The success is that of a run which began before the key had a schedule, and ended hours later.
 fn a_success_that_the_schedule_does_not_know_is_found(store: &TestStore<'_>) {
