@@ -19,7 +19,7 @@ fn gc_removes_and_records_expired_leases(store: &TestStore) {
     store.dblock().args(block).run().code(0);
     store.dblock().args(["block", "kept"]).run().code(0);
     for (key, option) in [("least", "--at-least"), ("once", "--once-per")] {
-        let run = store.run(key).args([option, "500ms"]);
+        let run = store.run(key).args([option, "2s"]);
         run.job("true").run().code(0).quiet();
     }
     let long = store.run("long").args(["--once-per", "1h"]);
