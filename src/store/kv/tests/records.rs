@@ -1,0 +1,110 @@
+//! The records that a run writes right after its grant, and together with its release.
+
+use super::*;
+use crate::lock::rules::Rows;
+use crate::lock::{Now, Phase, Row, SLOTS_MAX, Token};
+
+/// The first slot that holds a record and no lease.
+const RECORD: u16 = SLOTS_MAX;
+
+fn key() -> Key {
+    Key::new("k").expect("a key")
+}
+
+/// Adds one to a counter in a record, and returns the new value.
+fn count(rows: &mut Rows, now: Now) -> u32 {
+    let record = rows.entry(RECORD).or_insert_with(|| {
+        let request = Request {
+            slot: RECORD,
+            ..request(Terms::default())
+        };
+        Row {
+            phase: Phase::Released,
+            ..Row::granted(&request, Token(0), now)
+        }
+    });
+    record.claimant.pid += 1;
+    record.claimant.pid
+}
+
+fn count_on(store: &mut dyn Backend) -> u32 {
+    store.amend(&key(), count).expect("an answer")[0]
+}
+
+fn acquire_for_run(store: &mut dyn Backend) -> Entry {
+    let grant = acquire(store);
+    let rows = store.holders(Some(&grant.key)).expect("rows");
+    Entry::given_back(&rows[0]).expect("it is held")
+}
+
+fn count_and_release(store: &mut dyn Backend, entry: &Entry) -> Result<bool, StoreError> {
+    store.release_with_records(entry, DONE, None, &|rows, now| {
+        count(rows, now);
+    })
+}
+
+#[test]
+fn only_the_decision_right_after_a_grant_needs_no_read() {
+    let server = FakeBackend::default();
+    let mut store = server.open();
+    server.pass(1);
+    acquire(&mut store);
+    server.exchanges();
+
+    count_on(&mut store);
+    assert_eq!(server.exchanges(), 1);
+    count_on(&mut store);
+    assert_eq!(server.exchanges(), 2);
+}
+
+#[test]
+fn the_decision_after_a_grant_loses_no_change_of_another_host() {
+    let server = FakeBackend::default();
+    let mut store = server.open();
+    count_on(&mut server.open());
+    acquire(&mut store);
+
+    assert_eq!(count_on(&mut server.open()), 2);
+    assert_eq!(count_on(&mut store), 3);
+}
+
+#[test]
+fn a_lease_ends_only_with_the_record_of_its_run() {
+    let server = FakeBackend::default();
+    let mut store = server.open();
+    let entry = acquire_for_run(&mut store);
+
+    server.fail(&[None, Some(InjectedFault::Unheard)]);
+    count_and_release(&mut store, &entry).expect_err("the write does not arrive");
+    assert!(is_busy(&mut server.open()));
+
+    server.exchanges();
+    assert!(count_and_release(&mut store, &entry).expect("an answer"));
+    assert_eq!(server.exchanges(), 2, "a read and a write");
+    assert!(!is_busy(&mut server.open()));
+    assert_eq!(count_on(&mut server.open()), 2);
+}
+
+#[test]
+fn the_record_of_a_lost_lease_is_left_to_the_caller() {
+    let server = FakeBackend::default();
+    let mut store = server.open();
+    let entry = acquire_for_run(&mut store);
+    server.pass(11);
+    acquire(&mut server.open());
+
+    assert!(!count_and_release(&mut store, &entry).expect("an answer"));
+    assert!(is_busy(&mut server.open()));
+    assert_eq!(count_on(&mut server.open()), 1);
+}
+
+/// If one server released the lease while the others failed, the next holder might not find the run.
+#[test]
+fn a_quorum_records_a_run_before_it_releases_the_lease() {
+    let servers = three();
+    let mut store = quorum(&servers);
+    let entry = acquire_for_run(&mut store);
+
+    assert!(!count_and_release(&mut store, &entry).expect("an answer"));
+    assert!(is_busy(&mut quorum(&servers)));
+}
