@@ -148,8 +148,7 @@ pub(crate) enum Freshness {
     Guess,
     /// The answer to an earlier operation.
     Remembered,
-    /// The answer to the look that has just shown a waiter its free slot. The other waiters leave
-    /// that slot alone.
+    /// An answer that has just shown a free slot, which no waiter ahead of this client wants.
     Reserved,
     /// An answer within this operation.
     Current,

@@ -14,8 +14,8 @@ use std::slice;
 use std::thread;
 use std::time::Duration;
 
-use super::contract::{KvBackend, Snapshot};
-use super::state::RecordKind;
+use super::contract::KvBackend;
+use super::state::{RecordKind, ServerCopy};
 use super::store::KvStore;
 use crate::lock::{Claimant, Entry, Grant, Holder, Key, Kind, Owner, Request, Revocation, Ttl};
 use crate::problem::problem;
@@ -193,29 +193,29 @@ impl<C: KvBackend> Quorum<C> {
         self.call_some(&lagging, |server| server.copy_newer_records(key, &sources));
     }
 
-    /// Returns the `servers` whose records of a key are outdated, and the snapshots to copy from.
+    /// Returns the `servers` whose records of a key are outdated, and the copies to update them from.
     fn lagging_servers(
         &self,
         key: &Key,
         servers: &[usize],
-    ) -> (Vec<usize>, Vec<(RecordKind, Snapshot)>) {
-        let snapshots: Vec<Snapshot> = servers
+    ) -> (Vec<usize>, Vec<(RecordKind, ServerCopy)>) {
+        let copies: Vec<_> = servers
             .iter()
-            .map(|&server| self.servers[server].cached_snapshot(key))
+            .map(|&server| ServerCopy::new(self.servers[server].cached_snapshot(key)))
             .collect();
 
         let mut sources = Vec::new();
         for record in RecordKind::ALL {
-            let newest = snapshots
+            let newest = copies
                 .iter()
-                .max_by_key(|snapshot| record.rank_as_copy_source(snapshot));
+                .max_by_key(|copy| record.rank_as_copy_source(copy));
             if let Some(newest) = newest {
                 sources.push((record, newest.clone()));
             }
         }
 
         let mut lagging = Vec::new();
-        for (server, own) in servers.iter().zip(&snapshots) {
+        for (server, own) in servers.iter().zip(&copies) {
             let needs_copy = sources
                 .iter()
                 .any(|(record, source)| !record.changes_to_copy(source, own).is_empty());

@@ -6,7 +6,7 @@ use super::contract::{
     CellChange, CellName, ChangeOutcome, Freshness, KvBackend, Mutation, Snapshot,
 };
 use super::record::UNKNOWN_TOKEN;
-use super::state::RecordKind;
+use super::state::{RecordKind, ServerCopy};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, State, Token, Ttl,
@@ -20,7 +20,7 @@ use crate::store::contract::{Amendment, Rule, RuleAnswer};
 use crate::store::queue::{Queue, WaiterAhead};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Page, Released, Renewed, Result, Revive,
-    SWEEP_BATCH_SIZE, StoreError, Swept,
+    RunContext, SWEEP_BATCH_SIZE, StoreError, Swept,
 };
 use crate::system::clock::{self, Tick};
 
@@ -28,6 +28,19 @@ use crate::system::clock::{self, Tick};
 const KEYS_PER_PAGE: u32 = 1000;
 /// How often a change is retried because other clients have changed the key.
 const MAX_ATTEMPTS: u32 = 20;
+/// How long a read may stand in for that of the next operation. A distant server's answer is as old.
+const JUST_READ: Duration = Duration::from_millis(50);
+
+/// What the last operation was, if its answer can save the next one a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LastOperation {
+    /// It has read the whole key, so an attempt that follows at once knows who is waiting.
+    Read,
+    /// It has granted a lease. Its answer has all that earlier holders have recorded, which decides
+    /// whether the job runs.
+    Grant,
+    Other,
+}
 
 /// A store on a key-value server.
 #[derive(Debug)]
@@ -41,6 +54,7 @@ pub(crate) struct KvStore<C> {
     /// Whether this store may have made a change that a later start relies on, and that the server's
     /// replicas have not confirmed.
     is_unconfirmed: bool,
+    last_operation: LastOperation,
 }
 
 impl<C: KvBackend> KvStore<C> {
@@ -51,6 +65,7 @@ impl<C: KvBackend> KvStore<C> {
             own: None,
             queue: Queue::default(),
             is_unconfirmed: false,
+            last_operation: LastOperation::Other,
         }
     }
 
@@ -59,6 +74,7 @@ impl<C: KvBackend> KvStore<C> {
         if let Some(dialer) = self.cells.dialer_mut() {
             dialer.begin_operation(self.own.is_some());
         }
+        self.last_operation = LastOperation::Other;
 
         // This operation may need the cells that the last one has left out.
         self.last
@@ -90,6 +106,25 @@ impl<C: KvBackend> KvStore<C> {
     /// Reads a key. If this client has joined the key's queue, the waiters behind it may be missing.
     pub(super) fn read(&mut self, key: &Key) -> Result<Snapshot> {
         self.read_slots(key, &[])
+    }
+
+    /// Makes sure that the cache has the key. That is enough to record the end of a run: the write
+    /// fails if another client has changed those records since, and is then decided again.
+    fn read_unless_cached(&mut self, key: &Key) -> Result<()> {
+        if self.cached_snapshot(key).freshness == Freshness::Guess {
+            self.read(key)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the last operation has read the key with all its waiters a moment ago.
+    fn has_just_read(&self, key: &Key) -> bool {
+        self.last_operation == LastOperation::Read
+            && self.last.as_ref().is_some_and(|(snapshot, at)| {
+                snapshot.key == *key
+                    && snapshot.only_waiters_up_to.is_none()
+                    && clock::now() - *at < JUST_READ
+            })
     }
 
     pub(super) fn read_with_all_waiters(&mut self, key: &Key) -> Result<Snapshot> {
@@ -207,6 +242,9 @@ impl<C: KvBackend> KvStore<C> {
             row.grant.token = token;
             Some(row.clone())
         })?;
+        if self.own.is_some() {
+            self.last_operation = LastOperation::Grant;
+        }
         Ok(self.own.as_ref().map(|row| row.grant.clone()))
     }
 
@@ -244,12 +282,13 @@ impl<C: KvBackend> KvStore<C> {
     pub(super) fn copy_newer_records(
         &mut self,
         key: &Key,
-        sources: &[(RecordKind, Snapshot)],
+        sources: &[(RecordKind, ServerCopy)],
     ) -> Result<()> {
         self.begin_operation().decide_and_apply(key, |snapshot| {
+            let own = ServerCopy::new(snapshot.clone());
             let changes = sources
                 .iter()
-                .flat_map(|(record, source)| record.changes_to_copy(source, snapshot))
+                .flat_map(|(record, source)| record.changes_to_copy(source, &own))
                 .collect();
             ((), changes)
         })?;
@@ -305,7 +344,9 @@ impl<C: KvBackend> KvStore<C> {
     /// Reads one key, or all.
     pub(super) fn read_snapshots(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
         if let Some(key) = key {
-            return Ok(vec![self.begin_operation().read(key)?]);
+            let snapshot = self.begin_operation().read(key)?;
+            self.last_operation = LastOperation::Read;
+            return Ok(vec![snapshot]);
         }
 
         let mut all: Vec<Snapshot> = Vec::new();
@@ -372,23 +413,25 @@ impl<C: KvBackend> Locks for KvStore<C> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.own = None;
         self.queue.terms = request.terms;
+        let knows_waiters = request.yields && self.has_just_read(&request.key);
         self.begin_operation();
         if let Some((snapshot, _)) = &mut self.last
             && snapshot.freshness == Freshness::Remembered
-            && self.queue.has_seen_free_slot()
+            && (knows_waiters || self.queue.has_seen_free_slot())
         {
             snapshot.freshness = Freshness::Reserved;
         }
 
         // The cached snapshot may lack waiters, and rows left by earlier attempts.
-        if request.yields || !request.former.is_empty() {
-            let snapshot = self.read_with_all_waiters(&request.key)?;
-            if request.yields && !snapshot.waiters().is_empty() {
-                return Ok(Acquired::Queued(snapshot.holders()));
-            }
+        if (request.yields && !knows_waiters) || !request.former.is_empty() {
+            self.read_with_all_waiters(&request.key)?;
         }
 
         let (answer, snapshot) = self.decide_and_apply(&request.key, |snapshot| {
+            if request.yields && !snapshot.waiters().is_empty() {
+                return (Acquired::Queued(snapshot.holders()), Vec::new());
+            }
+
             let mut rows = snapshot.rows();
             let (answer, _) =
                 rules::acquire(&mut rows, request, UNKNOWN_TOKEN, snapshot.now_for_rules());
@@ -413,6 +456,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             let text = "the server's response does not include the lease it granted";
             return Err(StoreError::Unavailable(text.into()));
         };
+        self.last_operation = LastOperation::Grant;
         Ok(Acquired::from_grant(
             grant.clone(),
             request,
@@ -572,12 +616,52 @@ impl<C: KvBackend> Records for KvStore<C> {
         amendment: Amendment<'_>,
         rule: &Rule<'_>,
     ) -> Result<Vec<RuleAnswer>> {
+        let follows_grant = self.last_operation == LastOperation::Grant
+            && self.own.as_ref().is_some_and(|own| own.grant.key == *key);
+        self.begin_operation();
+
         match amendment {
-            Amendment::Decision => self.begin_operation().read_with_time(key, &[])?,
-            Amendment::OfSlots(slots) => self.begin_operation().read_with_time(key, slots)?,
-            Amendment::EndOfRun => self.begin_operation().read(key).map(drop)?,
+            Amendment::Decision if follows_grant => {}
+            Amendment::Decision => self.read_with_time(key, &[])?,
+            Amendment::OfSlots(slots) => self.read_with_time(key, slots)?,
+            Amendment::EndOfRun => self.read_unless_cached(key)?,
         }
-        Ok(vec![self.apply(key, rule)?])
+        let answer = self.apply(key, rule)?;
+
+        if amendment == Amendment::Decision && !follows_grant {
+            self.last_operation = LastOperation::Read;
+        }
+        Ok(vec![answer])
+    }
+
+    fn release_with_records(
+        &mut self,
+        entry: &Entry,
+        end: End,
+        _context: Option<&RunContext>,
+        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        let grant = &entry.grant;
+        let record_and_release = |rows: &mut Rows, now| {
+            let mut after = rows.clone();
+            rule(&mut after, now);
+            let is_held = rules::release(&mut after, grant, end, now) == Released::Released;
+            if is_held {
+                *rows = after;
+            }
+            is_held
+        };
+
+        let read = self.begin_operation().read_unless_cached(&grant.key);
+        match read.and_then(|()| self.apply(&grant.key, record_and_release)) {
+            Ok(true) => {
+                self.own.take_if(|own| own.grant == *grant);
+                Ok(true)
+            }
+            // A server that refuses the records may still accept the release alone.
+            Ok(false) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     fn await_replicas(&mut self) -> Result<()> {

@@ -1,5 +1,6 @@
 //! The store on a server in memory, whose clock and faults the tests control.
 
+mod records;
 mod refusals;
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The records that a run writes right after its grant, and together with its release.
+//! The reads and writes that a scheduled run saves around its grant and its release.
 
 use super::*;
 use crate::lock::rules::Rows;
@@ -74,15 +74,55 @@ fn a_lease_ends_only_with_the_record_of_its_run() {
     let mut store = server.open();
     let entry = acquire_for_run(&mut store);
 
-    server.fail(&[None, Some(InjectedFault::Unheard)]);
+    server.fail(&[Some(InjectedFault::Unheard)]);
     count_and_release(&mut store, &entry).expect_err("the write does not arrive");
     assert!(is_busy(&mut server.open()));
 
-    server.exchanges();
     assert!(count_and_release(&mut store, &entry).expect("an answer"));
-    assert_eq!(server.exchanges(), 2, "a read and a write");
     assert!(!is_busy(&mut server.open()));
     assert_eq!(count_on(&mut server.open()), 2);
+}
+
+#[test]
+fn the_end_of_a_run_takes_one_exchange_unless_another_host_has_changed_the_records() {
+    for rivals in [0, 1] {
+        let server = FakeBackend::default();
+        let mut store = server.open();
+        let entry = acquire_for_run(&mut store);
+        for _ in 0..rivals {
+            count_on(&mut server.open());
+        }
+
+        server.exchanges();
+        assert!(count_and_release(&mut store, &entry).expect("an answer"));
+        assert_eq!(server.exchanges(), 1 + rivals);
+        assert_eq!(count_on(&mut server.open()), 2 + rivals);
+    }
+}
+
+#[test]
+fn an_earlier_read_lets_no_attempt_jump_the_queue() {
+    for reads_again_before_release in [false, true] {
+        let server = FakeBackend::default();
+        let (mut store, mut holder) = (server.open(), server.open());
+        let grant = acquire(&mut holder);
+        store.holders(Some(&key())).expect("rows");
+
+        server
+            .open()
+            .look(&waiter(1), LookPlan::JOIN)
+            .expect("a view");
+        if reads_again_before_release {
+            store.holders(Some(&key())).expect("rows");
+        }
+        holder.release(&grant, DONE, None).expect("an answer");
+
+        let answer = store.acquire(&Request {
+            yields: true,
+            ..request(Terms::default())
+        });
+        assert!(matches!(answer, Ok(Acquired::Queued(_))), "{answer:?}");
+    }
 }
 
 #[test]
