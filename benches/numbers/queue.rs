@@ -21,6 +21,7 @@ use crate::ways::{Way, advisory_lock, dblock, dblock_at, etcdctl, flock, get_loc
 const WAITERS: usize = 100;
 const FEW_WAITERS: usize = 6;
 const ROUNDS: usize = 3;
+const ROUNDS_OF_TURNS: usize = 5;
 const HAND_OFFS: u32 = 21;
 
 /// How long the last program gets to start waiting, because not every tool reports that.
@@ -62,9 +63,7 @@ pub(crate) fn measure(report: &mut Report) {
 
         let has_baseline = baseline.is_some();
         ways.extend(baseline);
-        let taken = in_rotation(&ways, |way| {
-            vec![serve(way, files.path(), WAITERS, "sleep 0.01")]
-        });
+        let taken = in_rotation(&ways, |way| serve(way, files.path(), WAITERS, "sleep 0.01"));
         let name = format!("{WAITERS} waiters with a job of 10 ms ({store})");
         let each = ways.iter().zip(&taken);
         let times = Vec::from_iter(each.map(|(way, taken)| format!("{}: {taken}", way.name)));
@@ -79,10 +78,19 @@ pub(crate) fn measure(report: &mut Report) {
 
 /// Reports whether a long queue slows down each of its jobs.
 fn compare_queue_lengths(report: &mut Report, store: &str, ways: &[Way<'_>], files: &Path) {
-    let long = in_rotation(ways, |way| vec![time_per_job(way, files, WAITERS)]);
-    let short = in_rotation(ways, |way| {
-        Vec::from_iter((0..ROUNDS).map(|_| time_per_job(way, files, FEW_WAITERS)))
-    });
+    // The lengths alternate, because a machine's speed drifts by more than the goal allows.
+    let mut taken = vec![(Vec::new(), Vec::new()); ways.len()];
+    for _ in 0..ROUNDS_OF_TURNS {
+        for (way, (long, short)) in ways.iter().zip(&mut taken) {
+            short.push(time_per_job(way, files, FEW_WAITERS));
+            long.push(time_per_job(way, files, WAITERS));
+            short.push(time_per_job(way, files, FEW_WAITERS));
+        }
+    }
+    let (long, short): (Vec<_>, Vec<_>) = taken
+        .into_iter()
+        .map(|(long, short)| (Turns::of(long), Turns::of(short)))
+        .unzip();
 
     let each = ways.iter().zip(long.iter().zip(&short));
     let times = each.map(|(way, (long, short))| format!("{}: {long} / {short}", way.name));
@@ -94,11 +102,11 @@ fn compare_queue_lengths(report: &mut Report, store: &str, ways: &[Way<'_>], fil
     );
 }
 
-fn in_rotation(ways: &[Way<'_>], measure: impl Fn(&Way<'_>) -> Vec<Duration>) -> Vec<Turns> {
+fn in_rotation(ways: &[Way<'_>], measure: impl Fn(&Way<'_>) -> Duration) -> Vec<Turns> {
     let mut taken = vec![Vec::new(); ways.len()];
     for _ in 0..ROUNDS {
         for (way, taken) in ways.iter().zip(&mut taken) {
-            taken.extend(measure(way));
+            taken.push(measure(way));
         }
     }
     taken.into_iter().map(Turns::of).collect()
