@@ -184,6 +184,7 @@ fn span_between(from: Option<i64>, to: Option<i64>) -> Span {
         from: from.unwrap_or(Span::ALL.from),
         to: to.unwrap_or(Span::ALL.to),
         backwards: false,
+        ..Span::ALL
     }
 }
 

@@ -178,6 +178,7 @@ impl Matches {
             from: first.0,
             to: last.0,
             backwards: false,
+            ..Span::ALL
         });
         while let Some(span) = rest {
             let mut page = read_page(session, &self.query, self.scope, span)?;

@@ -49,6 +49,8 @@ pub struct Span {
     pub to: i64,
     /// Whether the latest page comes first.
     pub backwards: bool,
+    /// For a search among several keys: how many milliseconds its next page can be expected to cover.
+    pub(crate) page_length: Option<i64>,
 }
 
 impl Span {
@@ -57,11 +59,23 @@ impl Span {
         from: 0,
         to: i64::MAX,
         backwards: true,
+        page_length: None,
     };
 
     /// Returns whether an entry with this end is within the span.
     pub(in crate::store) fn contains(self, ended_at: i64) -> bool {
         (self.from..=self.to).contains(&ended_at)
+    }
+
+    /// Splits off a page of the expected length, if that is known.
+    pub(in crate::store) fn split_off_expected_page(self) -> Option<(Self, Option<Self>)> {
+        let length = self.page_length?;
+        let edge = if self.backwards {
+            self.to.saturating_sub(length)
+        } else {
+            self.from.saturating_add(length)
+        };
+        Some(self.split_off_page(vec![edge]))
     }
 
     /// Splits off a page that ends at the nearest of `edges`, and returns it with the rest.

@@ -3,14 +3,23 @@
 //! The server examines a fixed number of rows, so that a search for something rare cannot outlast
 //! the time limit of a call. In that one pass it reports the tokens of the matching rows, and how far
 //! it has come. Only the matches are then read in full.
+//!
+//! Each key has an index range of its own, and the page ends where the busiest key has used up its
+//! share of the rows. The other keys' rows beyond that would be examined again and again. So after
+//! such a pass, a search examines all keys together, in windows of time that should hold a page each.
 
 use std::collections::BTreeMap;
 
 use super::columns::Columns;
 use crate::store::{Result, Span};
 
-/// Selects the [`Examined`] rows of one index range. `rows` is a query from its FROM to its LIMIT, in
-/// the direction of `span`.
+/// How many entries a store examines for one page.
+pub(super) const ENTRIES_PER_PAGE: usize = 4000;
+
+/// How many entries a window of time should hold. The rest of the page is for jobs that get busier.
+const ENTRIES_PER_WINDOW: usize = ENTRIES_PER_PAGE * 3 / 4;
+
+/// Selects the [`Examined`] rows of one index range. `rows` is a query from its FROM to its LIMIT.
 pub(super) fn examine_sql(range: usize, rows: &str, filter: &str, span: Span) -> String {
     let farthest = if span.backwards { "min" } else { "max" };
     format!(
@@ -61,7 +70,7 @@ impl SearchedPage {
 
         let edges = ranges
             .values()
-            .filter(|rows| rows.iter().map(|row| row.entries).sum::<usize>() >= share)
+            .filter(|rows| count_entries(rows) >= share)
             .filter_map(|rows| last_complete_millisecond(span, rows))
             .collect();
         let (page, rest) = span.split_off_page(edges);
@@ -69,6 +78,26 @@ impl SearchedPage {
             return None;
         }
 
+        let page_length = expected_length(page, examined).filter(|_| ranges.len() > 1);
+        Some(Self::new(page, rest, page_length, examined))
+    }
+
+    /// Makes a page of a pass over a whole `window`. Returns `None` if that holds too many rows.
+    pub(super) fn from_window(
+        window: Span,
+        rest: Option<Span>,
+        examined: &[Examined],
+    ) -> Option<Self> {
+        let is_complete = count_entries(examined) < ENTRIES_PER_PAGE;
+        is_complete.then(|| Self::new(window, rest, expected_length(window, examined), examined))
+    }
+
+    fn new(
+        page: Span,
+        rest: Option<Span>,
+        page_length: Option<i64>,
+        examined: &[Examined],
+    ) -> Self {
         let mut hits: Vec<_> = examined
             .iter()
             .filter(|row| page.contains(row.edge))
@@ -77,8 +106,25 @@ impl SearchedPage {
         hits.sort_unstable();
         // A key may have been named twice.
         hits.dedup();
-        Some(Self { hits, rest })
+
+        let rest = rest.map(|rest| Span {
+            page_length,
+            ..rest
+        });
+        Self { hits, rest }
     }
+}
+
+fn count_entries(rows: &[Examined]) -> usize {
+    rows.iter().map(|row| row.entries).sum()
+}
+
+/// Returns how long the window after a page should be, unless that page was empty or open-ended.
+fn expected_length(page: Span, examined: &[Examined]) -> Option<i64> {
+    let length = page.to.checked_sub(page.from)?.checked_add(1)?;
+    length
+        .checked_mul(ENTRIES_PER_WINDOW as i64)?
+        .checked_div(count_entries(examined) as i64)
 }
 
 /// Returns how far a range is known after its share of rows. More rows may have ended in the same
@@ -101,6 +147,7 @@ mod tests {
             from,
             to,
             backwards,
+            ..Span::ALL
         }
     }
 
@@ -150,7 +197,43 @@ mod tests {
         ];
         let page = SearchedPage::from_pass(span(0, 100, true), 10, &rows).expect("a page");
         assert_eq!(page.hits, [(80, 1)]);
-        assert_eq!(page.rest, Some(span(0, 60, true)));
+        let rest = page.rest.expect("a rest");
+        assert_eq!((rest.from, rest.to), (0, 60));
+        assert!(rest.page_length.is_some(), "a window comes next");
+    }
+
+    fn page_in_window(backwards: bool, examined: &[Examined]) -> Option<SearchedPage> {
+        let span = Span {
+            page_length: Some(99),
+            ..span(0, 1000, backwards)
+        };
+        let (window, rest) = span.split_off_expected_page()?;
+        SearchedPage::from_window(window, rest, examined)
+    }
+
+    #[test]
+    fn a_half_empty_window_is_followed_by_one_twice_as_long() {
+        for (backwards, edge, next) in [(true, 950, (700, 900)), (false, 50, (100, 300))] {
+            let rows = [misses(0, ENTRIES_PER_WINDOW / 2 - 1, edge), hit(0, 1, edge)];
+            let page = page_in_window(backwards, &rows).expect("a page");
+            assert_eq!(page.hits, [(edge, 1)]);
+
+            let rest = page.rest.and_then(Span::split_off_expected_page);
+            let (window, _) = rest.expect("a window");
+            assert_eq!((window.from, window.to), next);
+        }
+    }
+
+    #[test]
+    fn an_empty_window_is_followed_by_a_pass_over_each_key() {
+        let page = page_in_window(true, &[]).expect("a page");
+        assert_eq!(page.rest, Some(span(0, 900, true)));
+    }
+
+    #[test]
+    fn a_window_with_too_many_rows_makes_no_page() {
+        let rows = [misses(0, ENTRIES_PER_PAGE, 950)];
+        assert_eq!(page_in_window(true, &rows), None);
     }
 
     #[test]

@@ -7,16 +7,13 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use super::optional_columns::read_context;
-use super::search::{Examined, SearchedPage, examine_sql};
+use super::search::{ENTRIES_PER_PAGE, Examined, SearchedPage, examine_sql};
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, Waiter};
 use crate::store::contract::history::{HostMatch, sorted_entries};
 use crate::store::{
     Finding, GROWTH_CHECK, HistoryPage, Page, Result, Retention, RunContext, RunCounts,
     SWEEP_BATCH_SIZE, Span, Swept, TRIMMING_CHECK,
 };
-
-/// How many entries a store examines for one page.
-const ENTRIES_PER_PAGE: usize = 4000;
 
 /// How many keys or grants one statement names.
 const BATCH_SIZE: usize = 100;
@@ -82,7 +79,7 @@ pub(crate) trait Tables {
     /// Reads a page. Its size counts the rows that are examined, not those that match:
     /// a search for something rare would otherwise outlast the time limit of a call.
     fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
-        if is_best_searched_in_one_pass(self, query)
+        if needs_search(self, query)
             && let Some(page) = search_page(self, query, span, host)?
         {
             return Ok(page);
@@ -294,19 +291,10 @@ pub(crate) trait Tables {
     }
 }
 
-/// Returns whether a query is for [`search_page`]: it has a condition that no index answers, and names
-/// at most one job. Among several, the busiest ends the page, so each pass would examine the rows
-/// of the others again.
-fn is_best_searched_in_one_pass<T: Tables + ?Sized>(tables: &T, query: &Query) -> bool {
+/// Returns whether a query has a condition that no index answers.
+fn needs_search<T: Tables + ?Sized>(tables: &T, query: &Query) -> bool {
     let are_failures_indexed = query.keys.is_empty() && tables.has_index_of_failures();
-    let needs_filter =
-        query.host.is_some() || (query.ends == Ends::Failed && !are_failures_indexed);
-    let jobs = query
-        .keys
-        .iter()
-        .filter(|key| !Entry::is_key_for_operator_commands(key));
-
-    needs_filter && jobs.count() <= 1
+    query.host.is_some() || (query.ends == Ends::Failed && !are_failures_indexed)
 }
 
 /// Reads a page of [a search](super::search). Returns `None` if the page would lie within one
@@ -317,27 +305,55 @@ fn search_page<T: Tables + ?Sized>(
     span: Span,
     host: HostMatch,
 ) -> Result<Option<HistoryPage>> {
-    // One more, because the last row is left to the next page.
-    let share = share_of_page(query) + 1;
     let filter = filter_sql(&T::SQL, query, host);
-
-    let mut passes = Vec::new();
-    for (range, keys) in index_ranges(query).enumerate() {
-        let rows = format!(
-            "{} LIMIT {share}",
-            rows_to_examine_sql(tables, keys, query, span)
-        );
-        passes.push(examine_sql(range, &rows, &filter, span));
-    }
-    let examined = tables.select(&passes, Examined::read)?;
-    let Some(SearchedPage { mut hits, rest }) = SearchedPage::from_pass(span, share, &examined)
-    else {
+    let page = match search_window(tables, query, span, &filter)? {
+        None => search_each_range(tables, query, span, &filter)?,
+        page => page,
+    };
+    let Some(SearchedPage { mut hits, rest }) = page else {
         return Ok(None);
     };
 
     keep_last(&mut hits, query.limit);
     let entries = read_hits(tables, &hits, query, &filter)?;
     Ok(Some(HistoryPage { entries, rest }))
+}
+
+/// Examines all keys together in the span's next window of time, if it has one.
+fn search_window<T: Tables + ?Sized>(
+    tables: &mut T,
+    query: &Query,
+    span: Span,
+    filter: &str,
+) -> Result<Option<SearchedPage>> {
+    let Some((window, rest)) = span.split_off_expected_page() else {
+        return Ok(None);
+    };
+
+    let from = indexed_search_sql(tables, &query.keys, query, window);
+    let pass = examine_sql(0, &format!("{from} LIMIT {ENTRIES_PER_PAGE}"), filter, span);
+    let examined = tables.select(&[pass], Examined::read)?;
+    Ok(SearchedPage::from_window(window, rest, &examined))
+}
+
+/// Examines the next rows of each [index range](index_ranges).
+fn search_each_range<T: Tables + ?Sized>(
+    tables: &mut T,
+    query: &Query,
+    span: Span,
+    filter: &str,
+) -> Result<Option<SearchedPage>> {
+    // One more, because the last row is left to the next page.
+    let share = share_of_page(query) + 1;
+
+    let mut passes = Vec::new();
+    for (range, keys) in index_ranges(query).enumerate() {
+        let rows = rows_to_examine_sql(tables, keys, query, span);
+        let rows = format!("{rows} LIMIT {share}");
+        passes.push(examine_sql(range, &rows, filter, span));
+    }
+    let examined = tables.select(&passes, Examined::read)?;
+    Ok(SearchedPage::from_pass(span, share, &examined))
 }
 
 /// Like [`in_order_of_time_sql`], for a query that needs more columns than the index has.

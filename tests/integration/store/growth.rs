@@ -225,7 +225,8 @@ fn the_cost_follows_the_jobs_in_a_file() {
 
 const SEARCHED_ENTRIES: u64 = 60_000;
 
-/// Fills the history with the runs of one job, and checks that each search reads them once.
+/// Fills the history with the runs of a busy job and a quieter one, and checks that each search reads
+/// them once.
 fn assert_searches_read_each_row_once(
     store: &TestStore<'_>,
     analyze: &str,
@@ -234,12 +235,14 @@ fn assert_searches_read_each_row_once(
     store.run("first").job("true").run().code(0);
     let one_in_20000_fails = "CASE n % 20000 WHEN 10000 THEN 1 ELSE 0 END";
     let minutes = 1..SEARCHED_ENTRIES as u32 + 1;
-    add_entries(store, minutes, "'sync'", one_in_20000_fails);
+    let key = "CASE n % 10 WHEN 1 THEN 'report' ELSE 'sync' END";
+    add_entries(store, minutes, key, one_in_20000_fails);
     store.query(analyze);
 
     for (search, matches) in [
         ("--failed", 3),
         ("--failed sync", 3),
+        ("--failed sync report", 3),
         ("--host elsewhere", 0),
         ("--host elsewhere sync", 0),
     ] {
