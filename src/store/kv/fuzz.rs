@@ -59,9 +59,8 @@ fn check(mut snapshot: Snapshot) -> bool {
             .any(|waiter| !waiter.host.is_empty());
     };
     let mut cell = snapshot.cells.remove(0);
-    let (Mutation::New(text) | Mutation::Restored(text, ..)) =
-        snapshot.slot_changes(&rows).remove(0).to
-    else {
+    let ((), mut changes) = snapshot.apply(|stored, _| stored.clone_from(&rows));
+    let (Mutation::New(text) | Mutation::Restored(text, ..)) = changes.remove(0).to else {
         panic!("the row is not written");
     };
     cell.text = text;

@@ -242,9 +242,11 @@ impl Snapshot {
         waiters
     }
 
-    /// Returns the changes after which the key has exactly these rows.
-    pub(super) fn slot_changes(&self, rows: &Rows) -> Vec<CellChange> {
+    /// Applies a rule to the rows. Returns its answer, and the changes that store what it has done.
+    pub(super) fn apply<T>(&self, rule: impl FnOnce(&mut Rows, Now) -> T) -> (T, Vec<CellChange>) {
         let before = self.rows();
+        let mut rows = before.clone();
+        let answer = rule(&mut rows, self.now_for_rules());
 
         let mut changes = Vec::new();
         for slot in before.keys() {
@@ -252,13 +254,13 @@ impl Snapshot {
                 changes.push(self.cell_change(CellName::Slot(*slot), Mutation::Removed, None));
             }
         }
-        for (slot, row) in rows {
+        for (slot, row) in &rows {
             let old = before.get(slot);
             if old != Some(row) {
                 changes.push(self.slot_change(*slot, old, row));
             }
         }
-        changes
+        (answer, changes)
     }
 
     /// Returns the change that writes `row` to a slot in place of `old`.

@@ -1,5 +1,6 @@
 //! The operations of a store on a key-value server.
 
+use std::mem;
 use std::time::Duration;
 
 use super::contract::{
@@ -227,11 +228,7 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Applies a rule to the slots of a key.
     fn apply<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
-        let (answer, _) = self.decide_and_apply(key, |snapshot| {
-            let mut rows = snapshot.rows();
-            let answer = rule(&mut rows, snapshot.now_for_rules());
-            (answer, snapshot.slot_changes(&rows))
-        })?;
+        let (answer, _) = self.decide_and_apply(key, |snapshot| snapshot.apply(&rule))?;
         Ok(answer)
     }
 
@@ -253,21 +250,20 @@ impl<C: KvBackend> KvStore<C> {
     pub(super) fn adopt_lease(&mut self, row: &Row) -> Result<()> {
         let slot = row.grant.slot;
         let ((), snapshot) = self.decide_and_apply(&row.grant.key, |snapshot| {
-            let mut rows = snapshot.rows();
-            let now = snapshot.now_for_rules();
-            if rows
-                .get(&slot)
-                .is_none_or(|old| is_obsolete_or_expired(old, now))
-            {
-                let mut new = row.clone();
-                new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
-                // A closed server lets a lost lease be restored with its token.
-                if snapshot.closed.is_zero() {
-                    new.grant.token = UNKNOWN_TOKEN;
+            snapshot.apply(|rows, now| {
+                if rows
+                    .get(&slot)
+                    .is_none_or(|old| is_obsolete_or_expired(old, now))
+                {
+                    let mut new = row.clone();
+                    new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
+                    // A closed server lets a lost lease be restored with its token.
+                    if snapshot.closed.is_zero() {
+                        new.grant.token = UNKNOWN_TOKEN;
+                    }
+                    rows.insert(slot, new);
                 }
-                rows.insert(slot, new);
-            }
-            ((), snapshot.slot_changes(&rows))
+            })
         })?;
 
         if let Some(adopted) = snapshot.rows().remove(&slot)
@@ -331,9 +327,7 @@ impl<C: KvBackend> KvStore<C> {
         }
 
         self.decide_and_apply(key, |snapshot| {
-            let mut rows = snapshot.rows();
-            rules::forget(&mut rows, owners);
-            let mut changes = snapshot.slot_changes(&rows);
+            let ((), mut changes) = snapshot.apply(|rows, _| rules::forget(rows, owners));
             changes.extend(snapshot.waiter_removals(owners));
             changes.extend(snapshot.dead_waiter_removals(overtaken));
             ((), changes)
@@ -371,12 +365,13 @@ impl<C: KvBackend> KvStore<C> {
 /// Returns the answer of a [closed](Snapshot::closed) server to a request that it would otherwise
 /// grant, and the changes that remove the rows of the request's earlier attempts.
 fn refuse_while_closed(snapshot: &Snapshot, request: &Request) -> (Acquired, Vec<CellChange>) {
-    let mut rows = snapshot.rows();
-    rules::forget(&mut rows, &request.former);
+    snapshot.apply(|rows, now| {
+        rules::forget(rows, &request.former);
 
-    let mut holders = rules::holders(&rows, snapshot.now_for_rules());
-    holders.extend(settling_holder(snapshot));
-    (Acquired::Busy(holders), snapshot.slot_changes(&rows))
+        let mut holders = rules::holders(rows, now);
+        holders.extend(settling_holder(snapshot));
+        Acquired::Busy(holders)
+    })
 }
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
@@ -432,14 +427,12 @@ impl<C: KvBackend> Locks for KvStore<C> {
                 return (Acquired::Queued(snapshot.holders()), Vec::new());
             }
 
-            let mut rows = snapshot.rows();
-            let (answer, _) =
-                rules::acquire(&mut rows, request, UNKNOWN_TOKEN, snapshot.now_for_rules());
+            let ((answer, _), mut changes) =
+                snapshot.apply(|rows, now| rules::acquire(rows, request, UNKNOWN_TOKEN, now));
             if !snapshot.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
                 return refuse_while_closed(snapshot, request);
             }
 
-            let mut changes = snapshot.slot_changes(&rows);
             changes.extend(snapshot.waiter_removals(&request.former));
             (answer, changes)
         })?;
@@ -448,8 +441,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
         }
 
         // Only the server knows the token.
-        self.own = snapshot
-            .rows()
+        let mut rows = snapshot.rows();
+        let holders = rules::holders(&rows, snapshot.now_for_rules());
+        self.own = rows
             .remove(&request.slot)
             .filter(|row| row.grant.owner == request.owner);
         let Some(Row { grant, .. }) = &self.own else {
@@ -457,11 +451,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             return Err(StoreError::Unavailable(text.into()));
         };
         self.last_operation = LastOperation::Grant;
-        Ok(Acquired::from_grant(
-            grant.clone(),
-            request,
-            snapshot.holders(),
-        ))
+        Ok(Acquired::from_grant(grant.clone(), request, holders))
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
@@ -473,19 +463,19 @@ impl<C: KvBackend> Locks for KvStore<C> {
         }
 
         let (answer, snapshot) = self.decide_and_apply(&grant.key, |snapshot| {
-            let mut rows = snapshot.rows();
-            // Restore the lease if the server has lost it and has granted nothing since. The slot may
-            // show the previous lease again, if the server has lost that lease's release too.
-            let is_earlier = |row: &Row| row.grant.token < grant.token;
-            if let Some(own) = &own
-                && !snapshot.closed.is_zero()
-                && rows.get(&grant.slot).is_none_or(is_earlier)
-            {
-                rows.insert(grant.slot, own.clone());
-            }
+            snapshot.apply(|rows, now| {
+                // Restore the lease if the server has lost it and has granted nothing since. The slot may
+                // show the previous lease again, if the server has lost that lease's release too.
+                let is_earlier = |row: &Row| row.grant.token < grant.token;
+                if let Some(own) = &own
+                    && !snapshot.closed.is_zero()
+                    && rows.get(&grant.slot).is_none_or(is_earlier)
+                {
+                    rows.insert(grant.slot, own.clone());
+                }
 
-            let answer = rules::renew(&mut rows, grant, ttl, revive, snapshot.now_for_rules());
-            (answer, snapshot.slot_changes(&rows))
+                rules::renew(rows, grant, ttl, revive, now)
+            })
         })?;
 
         if answer == Renewed::Extended {
@@ -495,14 +485,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let (released, _) = self
-            .begin_operation()
-            .decide_and_apply(&grant.key, |snapshot| {
-                let mut rows = snapshot.rows();
-                let released =
-                    check_out::release(&mut rows, grant, end, entry, snapshot.now_for_rules());
-                (released, snapshot.slot_changes(&rows))
-            })?;
+        let released = self.begin_operation().apply(&grant.key, |rows, now| {
+            check_out::release(rows, grant, end, entry, now)
+        })?;
 
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
@@ -679,12 +664,14 @@ impl<C: KvBackend> Records for KvStore<C> {
 
 /// Returns the rows of a key that are over, and the changes that remove them and `stale_waiters`.
 fn plan_sweep(snapshot: &Snapshot, stale_waiters: &[Owner]) -> (Rows, Vec<CellChange>) {
-    let (over, kept) = snapshot
-        .rows()
-        .into_iter()
-        .partition(|(_, row)| is_obsolete_or_expired(row, snapshot.now_for_rules()));
+    let (over, mut changes) = snapshot.apply(|rows, now| {
+        let (over, kept) = mem::take(rows)
+            .into_iter()
+            .partition(|(_, row)| is_obsolete_or_expired(row, now));
+        *rows = kept;
+        over
+    });
 
-    let mut changes = snapshot.slot_changes(&kept);
     changes.extend(snapshot.waiter_removals(stale_waiters));
     (over, changes)
 }

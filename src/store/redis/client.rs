@@ -11,7 +11,10 @@ use crate::store::net::{ConnectFailure, Dial, FailureKind, Server, Stream};
 
 /// Sends commands, and returns an answer to each.
 pub(super) fn exchange(stream: &mut Stream, commands: &[Cmd]) -> io::Result<Vec<Value>> {
-    let packed: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
+    let mut packed = Vec::new();
+    for command in commands {
+        command.write_packed_command(&mut packed);
+    }
     stream.write_all(&packed)?;
     stream.flush()?;
 

@@ -87,7 +87,7 @@ fn the_server_keeps_a_cell_for_as_long_as_its_terms_close_the_slot() {
     ] {
         let request = request(terms);
         let rows = Rows::from([(0, Row::granted(&request, Token(1), Now::default()))]);
-        let changes = Snapshot::unused(&request.key).slot_changes(&rows);
+        let ((), changes) = Snapshot::unused(&request.key).apply(|stored, _| *stored = rows);
         assert!(changes[0].keep >= Some(WEEK), "{terms:?}");
     }
 }
