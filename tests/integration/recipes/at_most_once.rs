@@ -5,7 +5,7 @@ use std::fs;
 use nix::sys::signal::Signal::SIGTERM;
 
 use crate::recipes::{
-    Host, OWN_SPOOL, configuration_in, cron_command, inline_code, recipe, recipe_in,
+    COLLECTIONS, Host, OWN_SPOOL, configuration_in, cron_command, inline_code, recipe, recipe_in,
     taking_proposals,
 };
 use crate::support::dblock::{Dblock, Output};
@@ -157,7 +157,7 @@ fn an_interrupted_run_is_resolved_or_repeated_and_the_history_says_by_whom() {
 
     // The auditor comes long after that.
     site.at("2027-12-20 10:00").follow("dblock gc");
-    let shown = site.follow(recipe_in(PAGE, "Show who ran what")[0]);
+    let shown = site.follow(recipe("Show who ran what")[0]);
     for fact in [
         "by hand: alice, for the run due at 2027-02-01 06:00 CET",
         ": sent the rest by hand",
@@ -253,14 +253,14 @@ fn making_up_an_earlier_run_does_not_hide_the_latest_failure() {
     failing.run().code(1);
 
     site.at("2027-01-06 09:00")
-        .follow(recipe_in(PAGE, "Make up an earlier run")[0]);
+        .follow(recipe("Make up an earlier run")[0]);
     assert_eq!(site.runs(), ["2027-01-04", "2027-01-06", "2027-01-05"]);
     site.assert_healthy(false);
 }
 
 #[test]
 fn an_early_run_is_not_repeated_even_by_a_late_start() {
-    let [entry, run_early] = recipe_in(PAGE, "Run the job early")[..] else {
+    let [entry, run_early] = recipe("Run the invoices early")[..] else {
         panic!("the page has other steps than this test knows");
     };
     let site = Site::with_entry();
@@ -268,7 +268,7 @@ fn an_early_run_is_not_repeated_even_by_a_late_start() {
 
     let wrapper = site.localize(recipe("No run on a holiday")[1]);
     site.host.program("unless-holiday.sh", &wrapper);
-    let holidays = site.localize(inline_code(PAGE, "/etc/holidays"));
+    let holidays = site.localize(inline_code(COLLECTIONS[0], "/etc/holidays"));
     fs::write(holidays, "2027-02-01\n").expect("a file");
     site.write_crontab(entry);
     site.at("2027-01-29 10:00").follow(run_early);

@@ -83,7 +83,7 @@ fn has_order(truth: &Truth<'_>, run: &Run, winner: &Start) -> bool {
 /// Returns whether `rival` came before the host that has got the run, and was ready for it.
 fn should_have_run(truth: &Truth<'_>, rival: &Start, run: &Run, winner: &Start) -> bool {
     let now = run.life.start;
-    // docs/schedules.md#keep-jobs-on-one-host: hosts after the third place start together.
+    // docs/reference/run-schedules.md#preferred-hosts: hosts after the third place start together.
     let comes_first = rival.host < winner.host && rival.host < 3;
     let is_on_time = rival.by == Starter::Cron
         && rival.due == winner.due
