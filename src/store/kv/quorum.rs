@@ -241,6 +241,23 @@ impl<C: KvBackend> Quorum<C> {
         Err(last)
     }
 
+    /// Returns each server's rows. If all have just shown room for the request, as at a scheduled
+    /// job's check-in, they are not asked again: each still decides for itself whether it grants.
+    fn holders_before_attempt(&mut self, request: &Request) -> Vec<Result<Vec<Holder>>> {
+        let key = &request.key;
+        let known: Option<Vec<_>> = self
+            .servers
+            .iter()
+            .map(|server| {
+                let rows = server
+                    .has_just_read(key)
+                    .then(|| server.cached_snapshot(key).holders())?;
+                (request.yields && !request.is_refused_by(&rows)).then_some(Ok(rows))
+            })
+            .collect();
+        known.unwrap_or_else(|| self.call_all(|_, server| server.holders(Some(key))))
+    }
+
     /// Asks the other servers for the lease that `lead` has granted. Returns `Busy` if no majority grants
     /// it.
     fn complete_grant(
@@ -422,7 +439,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
         let mut round = 0;
         let mut busy = None;
         loop {
-            let answers = self.call_all(|_, server| server.holders(Some(&request.key)));
+            let answers = self.holders_before_attempt(request);
             let reached = answering_servers(&answers);
             self.check_distinct()?;
             self.share_records(&request.key, &reached);

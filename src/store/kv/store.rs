@@ -119,7 +119,7 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Returns whether the last operation has read the key with all its waiters a moment ago.
-    fn has_just_read(&self, key: &Key) -> bool {
+    pub(super) fn has_just_read(&self, key: &Key) -> bool {
         self.last_operation == LastOperation::Read
             && self.last.as_ref().is_some_and(|(snapshot, at)| {
                 snapshot.key == *key

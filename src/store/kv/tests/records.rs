@@ -148,3 +148,25 @@ fn a_quorum_records_a_run_before_it_releases_the_lease() {
     assert!(!count_and_release(&mut store, &entry).expect("an answer"));
     assert!(is_busy(&mut quorum(&servers)));
 }
+
+#[test]
+fn an_earlier_read_makes_a_quorum_neither_grant_a_held_key_nor_refuse_a_free_one() {
+    let servers = three();
+    let (mut store, mut rival) = (quorum(&servers), quorum(&servers));
+    let attempt = |store: &mut Quorum<_>| {
+        store.acquire(&Request {
+            yields: true,
+            ..request(Terms::default())
+        })
+    };
+
+    count_on(&mut store);
+    let grant = acquire(&mut rival);
+    let answer = attempt(&mut store);
+    assert!(matches!(answer, Ok(Acquired::Busy(_))), "{answer:?}");
+
+    count_on(&mut store);
+    rival.release(&grant, DONE, None).expect("an answer");
+    let answer = attempt(&mut store);
+    assert!(matches!(answer, Ok(Acquired::Granted(_))), "{answer:?}");
+}
