@@ -245,17 +245,17 @@ impl<C: KvBackend> Quorum<C> {
     /// job's check-in, they are not asked again: each still decides for itself whether it grants.
     fn holders_before_attempt(&mut self, request: &Request) -> Vec<Result<Vec<Holder>>> {
         let key = &request.key;
-        let known: Option<Vec<_>> = self
-            .servers
-            .iter()
-            .map(|server| {
-                let rows = server
-                    .has_just_read(key)
-                    .then(|| server.cached_snapshot(key).holders())?;
-                (request.yields && !request.is_refused_by(&rows)).then_some(Ok(rows))
-            })
-            .collect();
-        known.unwrap_or_else(|| self.call_all(|_, server| server.holders(Some(key))))
+        if request.yields && self.servers.iter().all(|server| server.has_just_read(key)) {
+            let cached: Vec<Vec<Holder>> = self
+                .servers
+                .iter()
+                .map(|server| server.cached_snapshot(key).holders())
+                .collect();
+            if !cached.iter().any(|rows| request.is_refused_by(rows)) {
+                return cached.into_iter().map(Ok).collect();
+            }
+        }
+        self.call_all(|_, server| server.holders(Some(key)))
     }
 
     /// Asks the other servers for the lease that `lead` has granted. Returns `Busy` if no majority grants

@@ -1,8 +1,12 @@
 //! The reads and writes that a scheduled run saves around its grant and its release.
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 use super::*;
 use crate::lock::rules::Rows;
 use crate::lock::{Now, Phase, Row, SLOTS_MAX, Token};
+use crate::system::simulated::{SimulatedHost, set_host_of_thread};
 
 /// The first slot that holds a record and no lease.
 const RECORD: u16 = SLOTS_MAX;
@@ -98,6 +102,28 @@ fn the_end_of_a_run_takes_one_exchange_unless_another_host_has_changed_the_recor
         assert_eq!(server.exchanges(), 1 + rivals);
         assert_eq!(count_on(&mut server.open()), 2 + rivals);
     }
+}
+
+#[test]
+fn an_attempt_reads_the_key_again_unless_it_was_read_a_moment_ago() {
+    let host = Rc::new(RefCell::new(SimulatedHost::with_only_a_clock()));
+    set_host_of_thread(Some(Rc::clone(&host)));
+
+    for (age_ms, exchanges) in [(49, 1), (50, 2)] {
+        let server = FakeBackend::default();
+        let mut store = server.open();
+        store.holders(Some(&key())).expect("rows");
+        host.borrow_mut().now += age_ms;
+
+        server.exchanges();
+        let answer = store.acquire(&Request {
+            yields: true,
+            ..request(Terms::default())
+        });
+        assert!(matches!(answer, Ok(Acquired::Granted(_))), "{answer:?}");
+        assert_eq!(server.exchanges(), exchanges, "after {age_ms} ms");
+    }
+    set_host_of_thread(None);
 }
 
 #[test]
