@@ -49,6 +49,18 @@ fn a_host_whose_run_fails_with_kept_output_is_remembered() {
     assert_eq!(listed(&fleet)[0]["jobs"], 1);
 }
 
+#[test]
+fn a_host_whose_run_is_stopped_by_force_release_is_remembered() {
+    let fleet = Fleet::embedded();
+    let line = format!("{} --grace 13h --ttl 9s", due_half_a_day_ago());
+    let mut run = fleet.cron(&line, "echo began; exec sleep 600");
+    run.lines(1);
+
+    fleet.dblock("force-release $K --yes").code(0);
+    run.wait().code(76);
+    assert_eq!(listed(&fleet)[0]["jobs"], 1);
+}
+
 /// Starts the entries for this hour on each host in turn, so none of them may wait for another.
 fn night(fleet: &Fleet, day: u32, hour: u32, keys: &[&str], hosts: &[&str]) {
     fleet.at(&format!("01-{day:02} {hour:02}:00"));

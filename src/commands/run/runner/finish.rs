@@ -8,6 +8,7 @@ use crate::commands::run::result::RunResult;
 use crate::commands::run::variables::grant_variables;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
+use crate::lease::Loss;
 use crate::lease::call::Call;
 use crate::lease::events::Events;
 use crate::lock::{Grant, to_millis};
@@ -50,9 +51,13 @@ impl Runner<'_> {
         if start.is_some() || !result.succeeded || result.was_interrupted() {
             events.send_call(Call::KeepContext(grant.clone(), self.context));
         }
-        // After a loss the store may be out of reach, and is not worth waiting for.
-        let sighted_start =
-            start.filter(|_| !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)));
+        // After a loss the store may be out of reach, and is not worth waiting for. But it has just
+        // answered if it has told us of a revocation.
+        let sighted_start = match outcome {
+            Outcome::Lost(Loss::Revoked(_), _) => start,
+            Outcome::Lost(..) | Outcome::Unproven(_) => None,
+            _ => start,
+        };
         let mut sighting = Call::note_host(&grant.key, sighted_start, rerun::finds_own_entry);
         if self.spec.keep_output && !result.succeeded {
             delivery.store_last_lines(grant, console, events, &mut sighting);
