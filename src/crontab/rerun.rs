@@ -9,11 +9,14 @@ use super::read::job_line::JobLine;
 use super::read::launch::Launch;
 use super::read::locked::{LockedCommand, calls_of_dblock};
 use super::read::table::{NameLookup, Table};
-use super::read::tested_days::has_date_test;
-use crate::cli::{CrontabFormat as Format, StoreArgs};
+use super::read::tested_days::{has_date_test, substitutes_date};
+use crate::cli::{CrontabFormat as Format, StoreArgs, parse_every};
 use crate::lock::Key;
+use crate::records::Calendar;
+use crate::schedule::Every;
+use crate::script::roles::does_work;
 use crate::script::skips::find_skip_hazards;
-use crate::script::steps::is_among;
+use crate::script::steps::{is_among, parse_steps};
 use crate::system::shell::quote;
 
 /// Behind these programs, dblock runs as another user or with other files, and cannot write a report for its caller.
@@ -36,6 +39,9 @@ pub(crate) struct KeyedEntry {
     pub is_service: bool,
     /// Whether the job might do nothing today, and still count as a success.
     pub tests_date_under_lock: bool,
+    /// The times of a scheduled job, if the entry puts the date into its arguments.
+    pub times_if_dated: Option<Calendar>,
+    pub is_at_most_once: bool,
     pub has_note: bool,
     /// Whether a further `--report` would reach dblock's caller.
     pub can_report: bool,
@@ -136,6 +142,8 @@ impl KeyedEntry {
             is_scheduled: locked.option("every").is_some(),
             is_service: locked.option("service").is_some(),
             tests_date_under_lock: has_date_test(&command[job_span]),
+            times_if_dated: times_if_dated(&job, &locked),
+            is_at_most_once: locked.option("at-most-once").is_some(),
             has_note: locked.option("note").is_some(),
             can_report: locked.option("report").is_none() && !is_out_of_reach,
             has_unknown_launcher,
@@ -163,6 +171,23 @@ impl KeyedEntry {
         }
         split_at_percent(&(line + &rest))
     }
+}
+
+fn times_if_dated(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> Option<Calendar> {
+    let every = locked.value("every")?;
+    let is_dated = parse_steps(locked.command)
+        .iter()
+        .any(|step| does_work(step) && step.words.iter().any(substitutes_date));
+    if !is_dated {
+        return None;
+    }
+    // An interval names no times, but the entry's own fields do.
+    [every, &job.fields]
+        .into_iter()
+        .find_map(|text| match parse_every(text) {
+            Ok(Every::Calendar(calendar)) => Some(calendar),
+            _ => None,
+        })
 }
 
 fn without_random_delay<'a>(job: &JobLine<'a>) -> &'a str {
@@ -292,6 +317,25 @@ mod tests {
         let all = entries(text);
         let are_alike = Vec::from_iter(all.iter().map(|other| all[0].runs_like(other)));
         assert_eq!(are_alike, [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_job_is_dated_if_the_date_is_an_argument_of_a_step_that_does_work() {
+        let times = |rest: &str| {
+            let calendar = entry(&format!("dblock run -k k {rest}")).times_if_dated;
+            calendar.map(|it| it.fields().to_owned())
+        };
+        for (rest, expected) in [
+            (r"--every '0 2 * * 1' job $(date +\%F)", Some("0 2 * * 1")),
+            (r#"--every 1d job "--day=`date -I`""#, Some("0 2 * * *")),
+            (r"--every 1d sh -c 'a && job $(date -I)'", Some("0 2 * * *")),
+            (r"--every 1d sh -c 'echo $(date); job >$(date -I)'", None),
+            (r"--every 1d job >>log-$(date -I)", None),
+            (r"--every 1d job $(hostname) date", None),
+            (r"job $(date -I)", None),
+        ] {
+            assert_eq!(times(rest).as_deref(), expected, "{rest}");
+        }
     }
 
     #[test]

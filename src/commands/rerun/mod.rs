@@ -28,7 +28,7 @@ pub(super) use self::search::finds_own_entry;
 use super::crontab::as_cron::become_user;
 use super::session::Session;
 use crate::cli::{RerunArgs, TriggerArg};
-use crate::config;
+use crate::config::{self, ConfigError};
 use crate::exit::Exit;
 use crate::lock::Entry;
 use crate::output;
@@ -38,6 +38,7 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
     let console = session.console;
     let key = args.key.get().context("no key was given")?;
     let found = search::find(key).map_err(|missing| missing.into_error(key, session))?;
+    found.check_date(key, args).map_err(ConfigError::Config)?;
 
     let description = found.describe();
     if args.dry_run {

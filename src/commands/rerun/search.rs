@@ -7,7 +7,7 @@ use anyhow::Error;
 use nix::unistd::{User, geteuid};
 
 use super::crontabs::{Cron, Crontab, account_of};
-use crate::cli::{CrontabFormat as Format, StoreArgs};
+use crate::cli::{CrontabFormat as Format, RerunArgs, StoreArgs};
 use crate::commands::crontab::busybox::has_busybox;
 use crate::commands::crontab::machine::Machine;
 use crate::commands::session::Session;
@@ -16,9 +16,9 @@ use crate::crontab::{self, CronHost as _, KeyedEntry, Table};
 use crate::lock::Key;
 use crate::masking::shown_command;
 use crate::output;
-use crate::output::text::sanitize;
+use crate::output::text::{format_time_with_zone, sanitize};
 use crate::problem::{Problem, problem};
-use crate::system::account;
+use crate::system::{account, clock};
 
 pub(super) struct Found {
     pub entry: KeyedEntry,
@@ -48,6 +48,35 @@ impl Found {
             self.place(),
             self.user.name
         ))
+    }
+
+    /// Refuses a job that would work on today's data, and then count for a due time on an earlier day.
+    pub(super) fn check_date(&self, key: &Key, args: &RerunArgs) -> Result<(), Problem> {
+        let Some(times) = &self.entry.times_if_dated else {
+            return Ok(());
+        };
+        let now = clock::host_time();
+        let due = times.last_at_or_before(now);
+        if times.is_same_day(due, now) {
+            return Ok(());
+        }
+
+        // That option would lift the protection of `--at-most-once`.
+        let trigger = if self.entry.is_at_most_once && !args.despite_at_most_once {
+            ""
+        } else {
+            " with --trigger manual,"
+        };
+        Err(problem!(
+            "\"{key}\" was due at {}, but its entry ({}) would give it today's date, so nothing \
+             was run",
+            format_time_with_zone(due, now),
+            self.place()
+        )
+        .advise(format!(
+            "run the entry's command by hand,{trigger} and write the right date in place of \
+             $(date ...)"
+        )))
     }
 }
 
