@@ -541,7 +541,7 @@ fn faulty(store: &TestStore<'_>, faults: Vec<Fault>) -> Lock {
     lock.ttl(2 * SECOND)
 }
 
-/// More than half of the TTL.
+/// More than half of the TTL, but less than the three quarters at which dblock starts over.
 const LATE: Fault = Fault::Delay(Duration::from_millis(1100));
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::panic;
 use std::sync::Mutex;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use dblock::internal::lock::{
     Claimant, Entry, Grant, Holder, Key, Owner, Request, Revocation, Ttl, Waiter,
@@ -21,7 +21,7 @@ use dblock::internal::system::clock::Tick;
 pub(crate) enum Fault {
     /// Nothing: lets one call through.
     Pass,
-    /// It is executed, and its answer is delayed by this much.
+    /// It is executed, and takes this long in all, so that a slow disk adds nothing.
     Delay(Duration),
     /// It is not executed, and fails with this error.
     Refuse(StoreError),
@@ -75,11 +75,12 @@ impl Client {
             Fault::Die => panic::resume_unwind(Box::new("the store has a fault")),
             Fault::Pass | Fault::Delay(_) | Fault::LoseReply => {}
         }
+        let began = Instant::now();
         let answer = call(self.store.as_mut());
         match fault {
             Fault::LoseReply => Err(StoreError::Unavailable("the connection broke".into())),
             Fault::Delay(length) => {
-                thread::sleep(length);
+                thread::sleep(length.saturating_sub(began.elapsed()));
                 answer
             }
             _ => answer,
