@@ -43,6 +43,7 @@ const CI: &str = include_str!("../../../docs/ci.md");
 const DEPLOYING: &str = include_str!("../../../docs/deploying.md");
 const MONITORING: &str = include_str!("../../../docs/monitoring.md");
 const OPERATING: &str = include_str!("../../../docs/operating.md");
+const TASKS: &str = include_str!("../../../docs/tasks.md");
 const OTHER_SCHEDULES: &str = include_str!("../../../docs/reference/other-schedules.md");
 const CONVERTING: &str = include_str!("../../../docs/converting.md");
 

@@ -24,8 +24,9 @@ struct Site {
 impl Site {
     fn new(names: Vec<(&'static str, String)>) -> Self {
         let host = Host::new(&[]);
-        // These log their arguments, which any user could see with ps.
-        host.program("sudo", "exec \"$@\"");
+        // These log their arguments, which any user could see with ps. Root's tar ignores the umask,
+        // but the tests may not be running as root.
+        host.program("sudo", "TAR_OPTIONS=--same-permissions exec \"$@\"");
         host.program("admin", "exec \"$@\"");
         host.program("ssh", "cd \"$HOME/../$1\" && shift && exec \"$@\"");
         Self { host, names }

@@ -2,15 +2,13 @@
 
 use super::morning::Morning;
 use super::screen::{is_like, session};
-use super::{Host, inline_code, recipe_in};
+use super::{Host, TASKS, inline_code, recipe_in};
 use crate::support::host_names::may_name_hosts;
 use crate::support::wait;
 
-const PAGE: &str = include_str!("../../../docs/tasks.md");
-
 /// Types the commands of a task's first example, and compares their output.
 fn assert_shown_as_written(morning: &Morning, task: &str) {
-    let (commands, shown) = session(recipe_in(PAGE, task)[0]);
+    let (commands, shown) = session(recipe_in(TASKS, task)[0]);
     let output = morning.in_terminal(&commands.join("\n")).run();
 
     // The page may leave out the beginning.
@@ -37,7 +35,7 @@ fn each_answer_shows_what_its_command_prints() {
 
     let morning = Morning::after_a_failure();
     for command in ["report", "--timeline", "--summary"] {
-        let command = inline_code(PAGE, &format!("dblock history {command}"));
+        let command = inline_code(TASKS, &format!("dblock history {command}"));
         let history = morning.in_terminal(command).run().code(0);
         assert!(history.text().contains("report"), "{history:?}");
     }
@@ -60,10 +58,10 @@ fn a_failed_job_runs_again_once_by_rerun_and_then_only_by_force() {
 
     let morning = Morning::after_a_failure();
     morning.host.program("report.sh", "");
-    let [suggested, forced] = recipe_in(PAGE, "Run it again")[..] else {
+    let [suggested, forced] = recipe_in(TASKS, "Run it again")[..] else {
         panic!("two commands are expected");
     };
-    assert!(recipe_in(PAGE, "Why did it")[0].contains(&suggested["$ sudo ".len()..]));
+    assert!(recipe_in(TASKS, "Why did it")[0].contains(&suggested["$ sudo ".len()..]));
     for (command, runs) in [(suggested, 2), (suggested, 2), (forced, 3)] {
         morning.in_terminal(&command[2..]).run().code(0);
         assert_eq!(morning.host.calls().matches("report.sh").count(), runs);
@@ -73,7 +71,7 @@ fn a_failed_job_runs_again_once_by_rerun_and_then_only_by_force() {
 #[test]
 fn each_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
     let host = Host::new(&[]);
-    let [fail, retire] = recipe_in(PAGE, "Send a test alert")[..] else {
+    let [fail, retire] = recipe_in(TASKS, "Send a test alert")[..] else {
         panic!("two commands are expected");
     };
     let round = || host.call("dblock alert").run().code(0).text().to_owned();
@@ -98,11 +96,11 @@ fn each_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
 #[test]
 fn a_test_alert_reaches_an_entry_with_a_pattern() {
     let host = Host::new(&[]);
-    let [fail, retire] = recipe_in(PAGE, "Send a test alert")[..] else {
+    let [fail, retire] = recipe_in(TASKS, "Send a test alert")[..] else {
         panic!("two commands are expected");
     };
-    let entry = format!("dblock alert {}", inline_code(PAGE, "--match 'invoices"));
-    let name = inline_code(PAGE, "invoices-");
+    let entry = format!("dblock alert {}", inline_code(TASKS, "--match 'invoices"));
+    let name = inline_code(TASKS, "invoices-");
 
     for (command, status, news) in [(fail, 1, ": FAILING"), (retire, 0, ": RECOVERED")] {
         let command = command.replace("test-alert", name);
@@ -135,7 +133,7 @@ fn a_wait_for_a_lock_names_its_holder() {
     morning
         .host
         .program("deploy.sh", &format!("echo $$; {}", gate.wait()));
-    let (commands, shown) = session(recipe_in(PAGE, "Wait for a lock")[0]);
+    let (commands, shown) = session(recipe_in(TASKS, "Wait for a lock")[0]);
     let mut holder = morning.on("web-2", commands[0]).start();
     holder.job();
     let mut waiter = morning.in_terminal(commands[0]).start();
@@ -165,7 +163,7 @@ fn a_host_is_rebooted_only_after_its_jobs_have_ended() {
         "sleep",
         "#!/bin/sh\n[ $1 != 1 ] || : >\"$CALLS.waits\"; exec /bin/sleep 0.05",
     );
-    let runbook = recipe_in(PAGE, "Reboot one host")[0];
+    let runbook = recipe_in(TASKS, "Reboot one host")[0];
     let script = format!(
         "dblock run --key report -- report.sh &\n\
          until grep -qs report \"$CALLS\"; do /bin/sleep 0.05; done\n{runbook}"
@@ -193,7 +191,7 @@ fn a_job_that_is_stopped_until_its_next_due_time_does_not_start_again() {
     let mut first = host.call(entry).start();
     first.job();
     let second = host.call(entry).start();
-    for command in recipe_in(PAGE, "Stop a job")[0].lines() {
+    for command in recipe_in(TASKS, "Stop a job")[0].lines() {
         let confirmed = command[2..].replace("force-release", "force-release --yes");
         host.call(&confirmed).run().code(0);
     }

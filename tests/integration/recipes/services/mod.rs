@@ -7,7 +7,7 @@ use std::fs;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use super::alerts::promtool;
-use super::{Host, OPERATING, assert_systemd_accepts, cron_command, inline_code, recipe_in};
+use super::{Host, TASKS, assert_systemd_accepts, cron_command, inline_code, recipe_in};
 use crate::support::dblock::Dblock;
 use crate::support::process::Process;
 use crate::support::store::TestStore;
@@ -320,7 +320,7 @@ fn a_service_is_paused_resumes_after_the_block_and_is_removed() {
 fn the_steps_for_a_restart_of_the_database_stop_a_service_and_start_it_again() {
     let host = host_with_worker();
     let start = || unit_command(&host, example("systemd"), "ExecStart=", "web-1").start();
-    let block = inline_code(OPERATING, "dblock block --match '*' --for 2h");
+    let block = inline_code(TASKS, "dblock block --match '*' --for 2h");
     let mut service = start();
     service.job();
 
@@ -332,7 +332,7 @@ fn the_steps_for_a_restart_of_the_database_stop_a_service_and_start_it_again() {
     let mut service = start();
     host.wait_for_waiters("worker", 1);
     assert_eq!(host.calls(), "worker \n");
-    let unblock = inline_code(OPERATING, "dblock unblock --match");
+    let unblock = inline_code(TASKS, "dblock unblock --match");
     host.call(unblock).run().code(0);
     service.job();
     host.call("dblock status --check").run().code(0);
