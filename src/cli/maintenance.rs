@@ -9,6 +9,7 @@ use super::values::{parse_key, parse_ttl, parse_up_to_a_month, parse_up_to_a_yea
 use super::{PatternArgs, StoreArgs};
 use crate::durations::HistoryKeep;
 use crate::lock::{Key, Owner, Ttl};
+use crate::schedule::RerunOptions;
 
 #[derive(Debug, Args)]
 pub(crate) struct ForceReleaseArgs {
@@ -128,6 +129,18 @@ pub(crate) struct RerunArgs {
     /// Start a job with --at-most-once again after a run that has failed or was interrupted
     #[arg(long)]
     pub despite_at_most_once: bool,
+    /// Don't ask before a run for an earlier day, or one that may repeat a new --at-most-once job
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+impl RerunArgs {
+    pub(crate) fn options(&self) -> RerunOptions {
+        RerunOptions {
+            force: self.force,
+            despite_at_most_once: self.despite_at_most_once,
+        }
+    }
 }
 
 #[derive(Debug, Args)]

@@ -9,14 +9,13 @@ use super::read::job_line::JobLine;
 use super::read::launch::Launch;
 use super::read::locked::{LockedCommand, calls_of_dblock};
 use super::read::table::{NameLookup, Table};
-use super::read::tested_days::{has_date_test, substitutes_date};
+use super::read::tested_days::has_date_test;
 use crate::cli::{CrontabFormat as Format, StoreArgs, parse_every};
 use crate::lock::Key;
 use crate::records::Calendar;
 use crate::schedule::Every;
-use crate::script::roles::does_work;
 use crate::script::skips::find_skip_hazards;
-use crate::script::steps::{is_among, parse_steps};
+use crate::script::steps::is_among;
 use crate::system::shell::quote;
 
 /// Behind these programs, dblock runs as another user or with other files, and cannot write a report for its caller.
@@ -39,17 +38,21 @@ pub(crate) struct KeyedEntry {
     pub is_service: bool,
     /// Whether the job might do nothing today, and still count as a success.
     pub tests_date_under_lock: bool,
-    /// The times of a scheduled job, if the entry puts the date into its arguments.
-    pub times_if_dated: Option<Calendar>,
+    /// The value of `--every`, unless only the shell can tell what it is.
+    pub every: Option<Every>,
+    /// The due times of a scheduled job. An interval names none, so these are then the entry's own times.
+    pub times: Option<Calendar>,
     pub is_at_most_once: bool,
+    pub is_shared: bool,
     pub has_note: bool,
     /// Whether a further `--report` would reach dblock's caller.
     pub can_report: bool,
     /// Whether a program that might do the same is in front of dblock.
     pub has_unknown_launcher: bool,
-    /// The options for the store, if they are known, and if the line would empty a file or feed a program
-    /// with nothing when dblock skips the job.
-    pub store_if_skip_does_harm: Option<StoreArgs>,
+    /// The options for the store, unless they are known only once the line runs.
+    pub store: Option<StoreArgs>,
+    /// Whether the line would empty a file, or feed a program with nothing, if dblock skipped the job.
+    pub is_skip_harmful: bool,
     /// The rest of the line up to the word `run`, and after it.
     around_options: [String; 2],
     variables_digest: u64,
@@ -125,9 +128,8 @@ impl KeyedEntry {
 
         let (script, _) = split_at_percent(&command);
         let hazards = find_skip_hazards(&["sh", "-c", &script], key.as_str());
-        let launch = Launch::from_locked(&job, &locked)
-            .filter(|_| hazards.is_some_and(|it| it.output.is_some()));
 
+        let every = locked.value("every");
         let job_span = locked.command.first()?.span.start..locked.command.last()?.span.end;
         let variables = Launch::from_store_options(written, &[])?.variables();
 
@@ -142,12 +144,15 @@ impl KeyedEntry {
             is_scheduled: locked.option("every").is_some(),
             is_service: locked.option("service").is_some(),
             tests_date_under_lock: has_date_test(&command[job_span]),
-            times_if_dated: times_if_dated(&job, &locked),
+            every: every.and_then(|text| parse_every(text).ok()),
+            times: every.and_then(|text| parse_calendar(text).or(parse_calendar(&job.fields))),
             is_at_most_once: locked.option("at-most-once").is_some(),
+            is_shared: locked.option("shared").is_some(),
             has_note: locked.option("note").is_some(),
             can_report: locked.option("report").is_none() && !is_out_of_reach,
             has_unknown_launcher,
-            store_if_skip_does_harm: launch.map(|launch| launch.store),
+            store: Launch::from_locked(&job, &locked).map(|launch| launch.store),
+            is_skip_harmful: hazards.is_some_and(|it| it.output.is_some()),
             around_options: [command[..after_run].to_owned(), rest],
             variables_digest: job.variables.digest(),
         })
@@ -173,21 +178,11 @@ impl KeyedEntry {
     }
 }
 
-fn times_if_dated(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> Option<Calendar> {
-    let every = locked.value("every")?;
-    let is_dated = parse_steps(locked.command)
-        .iter()
-        .any(|step| does_work(step) && step.words.iter().any(substitutes_date));
-    if !is_dated {
-        return None;
+fn parse_calendar(text: &str) -> Option<Calendar> {
+    match parse_every(text) {
+        Ok(Every::Calendar(calendar)) => Some(calendar),
+        Ok(Every::Interval(_)) | Err(_) => None,
     }
-    // An interval names no times, but the entry's own fields do.
-    [every, &job.fields]
-        .into_iter()
-        .find_map(|text| match parse_every(text) {
-            Ok(Every::Calendar(calendar)) => Some(calendar),
-            _ => None,
-        })
 }
 
 fn without_random_delay<'a>(job: &JobLine<'a>) -> &'a str {
@@ -320,22 +315,17 @@ mod tests {
     }
 
     #[test]
-    fn a_job_is_dated_if_the_date_is_an_argument_of_a_step_that_does_work() {
+    fn an_interval_is_due_at_the_times_of_its_entry() {
         let times = |rest: &str| {
-            let calendar = entry(&format!("dblock run -k k {rest}")).times_if_dated;
+            let calendar = entry(&format!("dblock run -k k {rest}")).times;
             calendar.map(|it| it.fields().to_owned())
         };
-        for (rest, expected) in [
-            (r"--every '0 2 * * 1' job $(date +\%F)", Some("0 2 * * 1")),
-            (r#"--every 1d job "--day=`date -I`""#, Some("0 2 * * *")),
-            (r"--every 1d sh -c 'a && job $(date -I)'", Some("0 2 * * *")),
-            (r"--every 1d sh -c 'echo $(date); job >$(date -I)'", None),
-            (r"--every 1d job >>log-$(date -I)", None),
-            (r"--every 1d job $(hostname) date", None),
-            (r"job $(date -I)", None),
-        ] {
-            assert_eq!(times(rest).as_deref(), expected, "{rest}");
-        }
+        assert_eq!(
+            times("--every '0 2 * * 1' job").as_deref(),
+            Some("0 2 * * 1")
+        );
+        assert_eq!(times("--every 1d job").as_deref(), Some("0 2 * * *"));
+        assert_eq!(times("job"), None);
     }
 
     #[test]

@@ -111,17 +111,6 @@ impl Calendar {
         self.zone().to_offset(moment).seconds()
     }
 
-    /// Returns whether two moments have the same date in the calendar's zone.
-    pub(crate) fn is_same_day(&self, one: HostTime, other: HostTime) -> bool {
-        let date = |moment: HostTime| {
-            let moment = Timestamp::from_millisecond(moment.unix_millis());
-            moment
-                .ok()
-                .map(|it| it.to_zoned_datetime(self.zone()).date())
-        };
-        date(one) == date(other)
-    }
-
     /// Returns the offset from UTC, if the zone has no name by which another host could find it.
     pub(crate) fn offset_of_unnamed_zone(&self, moment: HostTime) -> Option<i32> {
         match self.zone().iana_name() {

@@ -34,6 +34,18 @@ pub(super) fn own_zone() -> TimeZone {
     zone.unwrap_or_else(TimeZone::system)
 }
 
+/// Returns the host's zone, whatever `TZ` says. Like the C library, it takes UTC if there is none.
+pub(crate) fn host_zone() -> TimeZone {
+    let rules = fs::read("/etc/localtime").unwrap_or_default();
+    TimeZone::tzif("localtime", &rules).unwrap_or(TimeZone::UTC)
+}
+
+/// Finds the zone that a value of `TZ` stands for: a name, a zone's file, or a POSIX rule.
+pub(crate) fn zone_of_tz(value: &str) -> Option<TimeZone> {
+    let name = value.trim_start_matches(':').rsplit("zoneinfo/").next()?;
+    named_zone(name).or_else(|| TimeZone::posix(name).ok())
+}
+
 /// Finds a zone in the host's files, or else among those that are built in.
 pub(crate) fn named_zone(name: &str) -> Option<TimeZone> {
     read(name)

@@ -4,4 +4,5 @@ pub(super) mod daily_mail;
 pub(super) mod destination;
 pub(super) mod host;
 pub(super) mod programs;
+pub(super) mod scheduled_start;
 pub(super) mod state_file;

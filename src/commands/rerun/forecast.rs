@@ -1,78 +1,139 @@
-//! In `dblock run … >dump.sql`, the shell empties the file before dblock finds that the job has already run.
-//! Such a line is started only if the store expects a run. `dblock run` still decides under the lock.
+//! What the store expects of a rerun, before its line starts. `dblock run` still decides under the lock, but in
+//! `dblock run … >dump.sql` the shell has emptied the file by then.
 
 use anyhow::Error;
+use serde::{Deserialize, Serialize};
 
 use super::crontabs::account_of;
 use super::environment::variables_of;
 use super::report::RerunResult;
 use super::search::Found;
-use crate::cli::{RerunArgs, TriggerArg};
 use crate::commands::crontab::as_cron::run_with_variables;
+use crate::commands::local::scheduled_start::start_now;
 use crate::commands::session::Session;
+use crate::config;
+use crate::crontab::KeyedEntry;
 use crate::exit::{Exit, Status};
 use crate::lock::Key;
 use crate::output::{self, Console};
-use crate::schedule::{RerunOptions, SkipReason};
+use crate::records::Job;
+use crate::schedule::{RerunOptions, RunPolicy, SkipReason, Trigger};
+use crate::system::moment::{HostTime, StoreTime};
 
-/// Returns the result of the command, if the line would do harm and no run would come of it. Call it as the
-/// entry's user.
-pub(super) fn result_without_a_run(
-    found: &Found,
-    key: &Key,
-    args: &RerunArgs,
-) -> Option<RerunResult> {
-    let store = found.entry.store_if_skip_does_harm.as_ref()?;
-    let options = TriggerArg::from_rerun(args).rerun()?;
-    let variables = variables_of(found).ok()?;
-    let variables = Vec::from_iter(
-        variables
-            .iter()
-            .map(|(name, it)| (name.as_str(), it.clone())),
-    );
-
-    let account = account_of(&found.user);
-    let ask = |session: &mut Session| find_obstacle(session, key, options);
-    let (is_done, reason) =
-        match run_with_variables(store, &account, &variables, Console::default(), ask) {
-            Ok(obstacle) => obstacle?,
-            Err(error) => {
-                let message = format!("\"{key}\" did not run: {error}");
-                return Some(RerunResult {
-                    message,
-                    exit: Exit::of(&error),
-                });
-            }
-        };
-    let exit = if is_done && !args.force {
-        Exit::SUCCESS
-    } else {
-        Status::Busy.into()
-    };
-    let message = format!("nothing ran: {reason}");
-    Some(RerunResult { message, exit })
+#[derive(Serialize, Deserialize)]
+pub(super) struct Forecast {
+    obstacle: Option<Obstacle>,
+    /// Whether the entry, the settings or the stored job have `--at-most-once`.
+    is_at_most_once: bool,
+    /// Whether the store has been seen to know the job.
+    is_known: bool,
+    declared_since: Option<StoreTime>,
 }
 
-/// Returns whether the job's due time is done, and why the job would not start now.
-fn find_obstacle(
-    session: &mut Session,
-    key: &Key,
-    options: RerunOptions,
-) -> Result<Option<(bool, String)>, Error> {
-    let declared = session.ask(|store| store.declarations(Some(key)))?;
-    let Some(job) = declared.schedules.into_iter().next() else {
-        return Ok(None);
-    };
+/// Why the job would not start at once.
+#[derive(Serialize, Deserialize)]
+struct Obstacle {
+    explanation: String,
+    /// Whether the due time has had a success or a resolution.
+    is_done: bool,
+    /// Whether it holds for the entry's own times, however long the start waits.
+    is_final: bool,
+}
 
-    let rows = session.rows(key)?;
-    Ok(job.forecast_rerun(options, &rows).map(|(start, reason)| {
-        let is_done = matches!(
-            reason,
-            SkipReason::Done { .. } | SkipReason::Resolved { .. }
-        );
-        (
-            is_done,
-            output::explain_skip(key, &start, &reason, &rows).to_string(),
-        )
-    }))
+impl Forecast {
+    /// Returns the forecast for an entry whose store cannot be asked.
+    pub(super) fn without_store(entry: &KeyedEntry) -> Self {
+        Self {
+            obstacle: None,
+            is_at_most_once: entry.is_at_most_once,
+            is_known: false,
+            declared_since: None,
+        }
+    }
+
+    /// Asks the store that the entry would use. Call it as the entry's user.
+    pub(super) fn for_entry(
+        found: &Found,
+        key: &Key,
+        options: RerunOptions,
+    ) -> Result<Self, Error> {
+        let Some(store) = &found.entry.store else {
+            return Ok(Self::without_store(&found.entry));
+        };
+        let variables = variables_of(found)?;
+        let variables: Vec<_> = variables
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.clone()))
+            .collect();
+
+        let account = account_of(&found.user);
+        let read = |session: &mut Session| Self::read(session, key, &found.entry, options);
+        run_with_variables(store, &account, &variables, Console::default(), read)
+    }
+
+    fn read(
+        session: &mut Session,
+        key: &Key,
+        entry: &KeyedEntry,
+        options: RerunOptions,
+    ) -> Result<Self, Error> {
+        let policy = RunPolicy {
+            at_most_once: entry.is_at_most_once
+                || config::turns_on(session.sources.file()?, key, "at-most-once")?,
+            ..RunPolicy::default()
+        };
+        let declared = session.ask(|store| store.declarations(Some(key)))?;
+        let job = declared.schedules.first();
+
+        let mut forecast = Self {
+            obstacle: None,
+            is_at_most_once: policy.at_most_once || job.is_some_and(Job::is_at_most_once),
+            is_known: job.is_some(),
+            declared_since: job.and_then(|job| job.times.declared_since()),
+        };
+        let Some(job) = job else {
+            return Ok(forecast);
+        };
+
+        // An entry that was edited since the last run has another due time than the stored job.
+        let mut start = start_now(entry.every.clone().unwrap_or_else(|| job.every()), policy);
+        start.trigger = Trigger::Rerun(options);
+        if entry.is_shared {
+            start.allow_overlap();
+        }
+        let rows = session.rows(key)?;
+        if let Some((start, reason)) = job.forecast_rerun(start, &rows) {
+            forecast.obstacle = Some(Obstacle {
+                explanation: output::explain_skip(key, &start, &reason, &rows).to_string(),
+                is_done: matches!(
+                    reason,
+                    SkipReason::Done { .. } | SkipReason::Resolved { .. }
+                ),
+                is_final: reason.is_final() && entry.every.is_some(),
+            });
+        }
+        Ok(forecast)
+    }
+
+    pub(super) fn runs_nothing(&self) -> bool {
+        self.obstacle.as_ref().is_some_and(|it| it.is_final)
+    }
+
+    /// Returns whether a job that must not run twice may have had a run for this due time that the store lacks.
+    pub(super) fn may_repeat_unknown_run(&self, due_at: HostTime) -> bool {
+        let is_before_declaration = Some(due_at.taken_as_store_time()) < self.declared_since;
+        self.is_at_most_once && (!self.is_known || is_before_declaration)
+    }
+
+    /// Returns the result of a rerun that leaves its line alone, if the job would not start at once.
+    pub(super) fn result_without_a_run(&self, options: RerunOptions) -> Option<RerunResult> {
+        let obstacle = self.obstacle.as_ref()?;
+        let exit = if obstacle.is_done && !options.force {
+            Exit::SUCCESS
+        } else {
+            Status::Busy.into()
+        };
+        let message = format!("nothing ran: {}", obstacle.explanation);
+        Some(RerunResult { message, exit })
+    }
 }

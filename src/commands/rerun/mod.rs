@@ -5,14 +5,17 @@
 //! | `crontabs.rs` | the crontabs that cron obeys, as far as the caller may read them |
 //! | `search.rs` | the one entry with the key, or why there is none |
 //! | `environment.rs` | the variables that cron would give to it |
-//! | `forecast.rs` | keeping a line from doing harm around a job that would not start |
+//! | `forecast.rs` | whether the store expects the job to start |
+//! | `due_day.rs`, `question.rs` | the day that the run counts for; the question if that is an earlier one |
 //! | `entry_run.rs` | starting it, and passing on its output and the caller's signals |
 //! | `report.rs` | what has become of the job |
 
 mod crontabs;
+mod due_day;
 mod entry_run;
 mod environment;
 mod forecast;
+mod question;
 mod report;
 mod search;
 
@@ -20,7 +23,9 @@ use anyhow::{Context as _, Error};
 use clap::ValueEnum as _;
 use nix::unistd::geteuid;
 
+use self::due_day::DueDay;
 use self::entry_run::run_entry;
+use self::forecast::Forecast;
 pub(super) use self::report::RERUN_REPORT;
 use self::report::ReportFile;
 use self::search::Found;
@@ -28,24 +33,20 @@ pub(super) use self::search::finds_own_entry;
 use super::crontab::as_cron::become_user;
 use super::session::Session;
 use crate::cli::{RerunArgs, TriggerArg};
-use crate::config::{self, ConfigError};
-use crate::exit::Exit;
-use crate::lock::Entry;
-use crate::output;
-use crate::system::fork;
+use crate::config;
+use crate::exit::{Exit, Status};
+use crate::lock::{Entry, Key};
+use crate::output::{self, Console};
+use crate::system::{clock, fork};
 
 pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
     let console = session.console;
     let key = args.key.get().context("no key was given")?;
     let found = search::find(key).map_err(|missing| missing.into_error(key, session))?;
-    found.check_date(key, args).map_err(ConfigError::Config)?;
-
     let description = found.describe();
     if args.dry_run {
         output::print(&format!("{description}\n"))?;
-        return Ok(Exit::SUCCESS);
     }
-    console.notice(&format_args!("running {description}"));
 
     // From here on, nothing has more rights than the job: its user controls the settings and the report.
     let person = config::person(&[], None).user;
@@ -54,17 +55,59 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
         become_user(&found.user)?;
     }
 
-    if let Some(result) = forecast::result_without_a_run(&found, key, args) {
+    let options = args.options();
+    let protects_line = found.entry.is_skip_harmful && !args.dry_run;
+    let mut forecast = Forecast::without_store(&found.entry);
+    if protects_line || (found.entry.is_scheduled && !args.yes) {
+        match Forecast::for_entry(&found, key, options) {
+            Ok(from_store) => forecast = from_store,
+            Err(error) if protects_line => {
+                console.warn(&format_args!("\"{key}\" did not run: {error}"));
+                return Ok(Exit::of(&error));
+            }
+            // The line waits for the store, and reports its errors itself.
+            Err(_) => {}
+        }
+    }
+    if protects_line && let Some(result) = forecast.result_without_a_run(options) {
         console.warn(&result.message);
         return Ok(result.exit);
     }
 
+    let now = clock::host_time();
+    let day = DueDay::from_entry(&found, now).filter(|_| !args.yes);
+    let risk = day.and_then(|day| question::find_risk(&day, &forecast, now));
+    if args.dry_run {
+        if let Some(risk) = risk {
+            console.warn(&format_args!("warning: {risk}"));
+        }
+        return Ok(Exit::SUCCESS);
+    }
+    match risk {
+        None => console.notice(&format_args!("running {description}")),
+        Some(risk) if question::confirm(key, &description, &risk)? => {}
+        Some(_) => {
+            console.warn(&"nothing ran, because you did not confirm");
+            return Ok(Status::Usage.into());
+        }
+    }
+
+    run_and_report(&found, key, args, &person, console)
+}
+
+fn run_and_report(
+    found: &Found,
+    key: &Key,
+    args: &RerunArgs,
+    person: &str,
+    console: Console,
+) -> Result<Exit, Error> {
     let mut report = None;
     if found.entry.can_report {
         report = Some(ReportFile::create().context("cannot create a directory for the report")?);
     }
-    let options = added_options(&found, args, &person, report.as_ref());
-    let end = run_entry(&found, &options, report.as_ref())?;
+    let options = added_options(found, args, person, report.as_ref());
+    let end = run_entry(found, &options, report.as_ref())?;
 
     let result = report::judge(key, args, &found.entry, &end, report.as_ref());
     console.warn(&result.message);

@@ -7,7 +7,7 @@ use anyhow::Error;
 use nix::unistd::{User, geteuid};
 
 use super::crontabs::{Cron, Crontab, account_of};
-use crate::cli::{CrontabFormat as Format, RerunArgs, StoreArgs};
+use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::commands::crontab::busybox::has_busybox;
 use crate::commands::crontab::machine::Machine;
 use crate::commands::session::Session;
@@ -16,9 +16,9 @@ use crate::crontab::{self, CronHost as _, KeyedEntry, Table};
 use crate::lock::Key;
 use crate::masking::shown_command;
 use crate::output;
-use crate::output::text::{format_time_with_zone, sanitize};
+use crate::output::text::sanitize;
 use crate::problem::{Problem, problem};
-use crate::system::{account, clock};
+use crate::system::account;
 
 pub(super) struct Found {
     pub entry: KeyedEntry,
@@ -49,35 +49,6 @@ impl Found {
             self.user.name
         ))
     }
-
-    /// Refuses a job that would work on today's data, and then count for a due time on an earlier day.
-    pub(super) fn check_date(&self, key: &Key, args: &RerunArgs) -> Result<(), Problem> {
-        let Some(times) = &self.entry.times_if_dated else {
-            return Ok(());
-        };
-        let now = clock::host_time();
-        let due = times.last_at_or_before(now);
-        if times.is_same_day(due, now) {
-            return Ok(());
-        }
-
-        // That option would lift the protection of `--at-most-once`.
-        let trigger = if self.entry.is_at_most_once && !args.despite_at_most_once {
-            ""
-        } else {
-            " with --trigger manual,"
-        };
-        Err(problem!(
-            "\"{key}\" was due at {}, but its entry ({}) would give it today's date, so nothing \
-             was run",
-            format_time_with_zone(due, now),
-            self.place()
-        )
-        .advise(format!(
-            "run the entry's command by hand,{trigger} and write the right date in place of \
-             $(date ...)"
-        )))
-    }
 }
 
 pub(super) fn find(key: &Key) -> Result<Found, Missing> {
@@ -95,6 +66,8 @@ pub(super) fn find(key: &Key) -> Result<Found, Missing> {
         all.retain(|found| found.entry.is_scheduled);
     }
 
+    // Of equal entries the first is kept, and one for `@reboot` would not show the day of an interval's run.
+    all.sort_by_key(|found| found.entry.times.is_none());
     let mut distinct: Vec<Found> = Vec::new();
     for found in all {
         let is_known = distinct

@@ -10,6 +10,7 @@ use super::mail::RunMail;
 use crate::cli::{KillModeArg, LeftoversArg, RunOptions, StrayWord, TriggerArg};
 use crate::commands::claim::Claim;
 use crate::commands::claim::refusal::{Refused, RefusedStart};
+use crate::commands::local::scheduled_start::start_now;
 use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::has_date_test;
@@ -30,7 +31,7 @@ use crate::store::RunContext;
 use crate::system::processes::Scope;
 use crate::system::shell::quote;
 use crate::system::signals::Inherited;
-use crate::system::{clock, processes, terminal};
+use crate::system::{processes, terminal};
 use crate::views::DueTimes;
 
 pub(super) struct RunSpec {
@@ -196,18 +197,7 @@ impl RunSpec {
         who: &Claimant,
         settings: &config::Settings,
     ) -> Option<ScheduledStart> {
-        let mut every = self.every.clone()?;
-        let mut names_zone = false;
-        // Debian's cron exports CRON_TZ but ignores it, so the zone is inferred from the start time.
-        if let Every::Calendar(calendar) = &mut every
-            && let Some(name) = config::cron_tz()
-        {
-            names_zone = calendar.remove_zone(&name);
-        }
-
-        let mut start = ScheduledStart::starting_at(every, clock::host_time());
-        start.names_zone = names_zone;
-        start.policy = self.policy.clone();
+        let mut start = start_now(self.every.clone()?, self.policy.clone());
         start.trigger = self.trigger();
 
         let schema = settings.schema.as_deref();
@@ -229,7 +219,7 @@ impl RunSpec {
             start.allow_overlap();
         }
 
-        Some(start.with_candidate_zones(&config::cron_zones()))
+        Some(start)
     }
 
     /// Returns the message and the status of a start that has not got the lock.

@@ -211,7 +211,7 @@ fn is_comparison(step: &ShellStep) -> bool {
     step.is_one_of("[ [[ test expr") || begins_with_value || is_case
 }
 
-pub(in crate::crontab) fn substitutes_date(word: &ShellToken) -> bool {
+fn substitutes_date(word: &ShellToken) -> bool {
     (word.text.contains("$(") || word.text.contains('`')) && substitutes(word, "date")
 }
 

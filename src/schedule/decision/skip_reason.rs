@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::due::ScheduledStart;
 use super::progress::{is_key_taken, renewing_run};
-use super::start::{RerunOptions, Trigger};
 use crate::lock::{Holder, State};
 use crate::records::Job;
 
@@ -131,14 +130,13 @@ impl Job {
             })
     }
 
-    /// Returns why a `dblock rerun` would not start the job at once, to judge by the stored schedule.
+    /// Returns why the start of a `dblock rerun` would not run the job at once.
     pub(crate) fn forecast_rerun(
         &self,
-        options: RerunOptions,
+        start: ScheduledStart,
         rows: &[Holder],
     ) -> Option<(ScheduledStart, SkipReason)> {
-        let mut start = ScheduledStart::starting_at(self.every(), self.now.taken_as_host_time());
-        start.trigger = Trigger::Rerun(options);
+        let mut start = self.choose_zone(start);
         start.admission.job_has_at_most_once = self.is_at_most_once();
         let reason = match renewing_run(rows) {
             Some(_) => SkipReason::Running,

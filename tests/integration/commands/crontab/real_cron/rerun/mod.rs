@@ -2,6 +2,7 @@
 
 mod advice;
 mod like_cron;
+mod question;
 mod results;
 mod search;
 
@@ -15,10 +16,14 @@ test -e /run/shared/fixed || exit 3
 ";
 
 impl Site {
-    /// Returns a host with the program `job`, on which every user can use the store.
+    /// Returns a host with the program `job`, on which every user can use the store. It is early
+    /// afternoon there, so that no job becomes due again during its test, and the date doesn't change.
     fn for_reruns() -> Option<Self> {
         let site = Self::new()?;
         site.host.write("/usr/bin/job", JOB);
+        let zone = zone_in_which_it_is(14);
+        site.run(&format!("ln -sf /usr/share/zoneinfo/{zone} /etc/localtime"))
+            .code(0);
         site.run(
             "useradd --create-home alice && dblock run --key setup -- true &&
              : >runs && chmod -R a+rwX .",
@@ -51,10 +56,13 @@ impl Site {
     }
 }
 
-/// Fills in a daily time that was twelve hours ago, so that no job becomes due again during its test.
 fn spelled_out(text: &str) -> String {
-    static HOUR: std::sync::LazyLock<i64> =
-        std::sync::LazyLock::new(|| (jiff::Timestamp::now().as_second() / 3600 + 12) % 24);
-    text.replace("RUN", "dblock run --every 'CRON_TZ=UTC DAILY'")
-        .replace("DAILY", &format!("0 {} * * *", *HOUR))
+    text.replace("RUN", "dblock run --every 'DAILY'")
+        .replace("DAILY", "0 2 * * *")
+}
+
+/// Returns the name of a zone in which the clocks now show this hour.
+fn zone_in_which_it_is(hour: i64) -> String {
+    let hours_west = (jiff::Timestamp::now().as_second() / 3600 - hour + 12) % 24 - 12;
+    format!("Etc/GMT{hours_west:+}")
 }

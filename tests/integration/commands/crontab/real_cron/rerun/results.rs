@@ -188,9 +188,7 @@ fn an_entry_that_differs_from_the_stored_job_does_not_get_round_at_most_once() {
         .code(3);
     site.fix();
 
-    let an_hour_ago = (jiff::Timestamp::now().as_second() / 3600 + 23) % 24;
-    let moved = format!("--every 'CRON_TZ=UTC 0 {an_hour_ago} * * *' --at-most-once");
-    for options in ["", "--every 6h", &moved] {
+    for options in ["", "--every 6h", "--every '0 13 * * *' --at-most-once"] {
         site.install(
             "deploy",
             &format!("DAILY dblock run {options} --key k -- job k\n"),

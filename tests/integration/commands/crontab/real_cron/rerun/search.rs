@@ -100,35 +100,6 @@ DAILY RUN --key dated -- sh -c '[ "$(date +\%u)" = 1 ] && job dated'
 }
 
 #[test]
-fn a_job_that_is_given_the_date_runs_only_on_the_day_of_its_due_time() {
-    let Some(site) = Site::for_reruns() else {
-        return;
-    };
-    site.fix();
-    let three_days_ago = site.run("date -d '3 days ago' +%w");
-    let weekly = format!("0 12 * * {}", three_days_ago.text().trim());
-    site.install(
-        "deploy",
-        &format!(
-            "{weekly} dblock run --every '{weekly}' --key late -- job $(date -I)
-{weekly} dblock run --every '{weekly}' --key invoices --at-most-once -- job $(date -I)
-{weekly} dblock run --every '{weekly}' --key logged -- job logged >>log-$(date -I)
-* * * * * dblock run --every '* * * * *' --key today -- job $(date +today)
-"
-        ),
-    );
-
-    let refused = site.run("dblock rerun late").code(78);
-    refused.says(&["today's date", "--trigger manual"]);
-    let refused = site.run("dblock rerun invoices").code(78);
-    assert!(!refused.stderr_text().contains("--trigger"), "{refused:?}");
-
-    site.run("dblock rerun logged && dblock rerun today")
-        .code(0);
-    assert_eq!(site.read("runs"), "logged deploy due\ntoday deploy due\n");
-}
-
-#[test]
 fn a_key_that_is_not_here_gets_the_names_of_its_hosts() {
     let Some(site) = Site::for_reruns() else {
         return;
