@@ -13,6 +13,7 @@ use crate::config;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::{Note, RunPlan, Supervisor};
+use crate::lease::Loss;
 use crate::lease::acquire::{AcquireParams, Acquisition, Refusal};
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Claimant, End, Entry, Grant};
@@ -196,7 +197,8 @@ impl SimulatedRun {
             self.scheduled_start.is_some() || !result.succeeded || result.was_interrupted();
         let mut calls = Vec::new();
         calls.extend(has_context.then(|| Call::KeepContext(grant.clone(), self.context)));
-        if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
+        let is_revoked = matches!(outcome, Outcome::Lost(Loss::Revoked(_), _));
+        if is_revoked || !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
             calls.extend(Call::note_host(&grant.key, start, |_| false));
         }
         (result.exit, calls)
