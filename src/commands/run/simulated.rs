@@ -31,6 +31,7 @@ pub(crate) struct SimulatedRun {
     mail: Option<RunMail>,
     context: RunContext,
     waited: Option<Duration>,
+    granted_at: Tick,
     /// It is set at the grant.
     overlap: Option<OverlapTimer>,
 }
@@ -51,6 +52,7 @@ impl SimulatedRun {
             mail: console.mailed.then(mail),
             context: RunContext::default(),
             waited: None,
+            granted_at: clock::now(),
             overlap: None,
             spec,
             session,
@@ -98,6 +100,7 @@ impl SimulatedRun {
         self.scheduled_start = machine.scheduled_start().cloned();
         let waited = clock::now() - machine.started();
         self.waited = Some(waited);
+        self.granted_at = clock::now();
         let start = self.scheduled_start.as_ref();
         self.overlap = Some(OverlapTimer::new(start, waited, clock::now()));
         self.context = self.spec.context(self.scheduled_start.as_ref());
@@ -147,7 +150,6 @@ impl SimulatedRun {
         grant: &Grant,
         outcome: &Outcome,
         machine: &Supervisor,
-        granted_at: Tick,
         ended_at: Tick,
     ) -> Box<Entry> {
         let result = RunResult::new(&self.spec, outcome, machine);
@@ -160,7 +162,7 @@ impl SimulatedRun {
         let entry = result.history_entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
         Box::new(Entry {
             waited: self.waited,
-            held: ended_at - granted_at,
+            held: ended_at - self.granted_at,
             age,
             ..entry
         })
