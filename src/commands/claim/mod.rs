@@ -207,12 +207,8 @@ impl Claim {
             ));
         }
         if let Err(refusal) = &obtained.answer {
-            let mut sighting = None;
-            if let Some(skip) = self.skip_to_record(refusal) {
-                events.send_call(Call::Skip(skip));
-                let start = obtained.scheduled_start.as_ref();
-                sighting = Call::note_host(&self.key, start, rerun::finds_own_entry);
-            }
+            let start = obtained.scheduled_start.as_ref();
+            let sighting = self.record_refusal(refusal, start, |call| events.send_call(call));
             events.close_store_after(sighting);
         }
         Ok(obtained)
@@ -249,21 +245,27 @@ impl Claim {
         }
     }
 
-    /// Returns the skip that the history counts for a refusal, if any.
-    pub(super) fn skip_to_record(&self, refusal: &Refusal) -> Option<Skip> {
-        match refusal {
-            Refusal::Skipped(reason, rows) if reason.is_final() => Some(Skip {
+    /// Sends the call that counts a refusal as a skip, if it is one. Returns the call that then notes the host.
+    pub(super) fn record_refusal(
+        &self,
+        refusal: &Refusal,
+        start: Option<&ScheduledStart>,
+        send: impl FnOnce(Call),
+    ) -> Option<Call> {
+        send(Call::Skip(match refusal {
+            Refusal::Skipped(reason, rows) if reason.is_final() => Skip {
                 cause: Cause::Done,
                 ..Skip::of(&self.key, rows)
-            }),
-            Refusal::Busy(rows) | Refusal::Skipped(_, rows) => Some(Skip::of(&self.key, rows)),
+            },
+            Refusal::Busy(rows) | Refusal::Skipped(_, rows) => Skip::of(&self.key, rows),
             Refusal::Marked(_)
             | Refusal::SlotsDiffer(_)
             | Refusal::Failed(_)
             | Refusal::WaitEndedInOutage(_)
             | Refusal::Interrupted(_)
-            | Refusal::ThreadDied => None,
-        }
+            | Refusal::ThreadDied => return None,
+        }));
+        Call::note_host(&self.key, start, rerun::finds_own_entry)
     }
 }
 

@@ -4,11 +4,11 @@ mod broken_settings;
 mod delivery;
 mod epilogue;
 mod full_history;
+mod held_run;
 mod mail;
 mod observer;
 mod other_command;
 mod outage;
-mod overlap;
 mod result;
 mod runner;
 mod service;
@@ -26,6 +26,7 @@ use nix::sys::signal::SigSet;
 
 use self::broken_settings::mail_about_settings;
 pub(super) use self::broken_settings::role_for_broken_settings;
+use self::held_run::HeldRun;
 use self::mail::RunMail;
 use self::outage::OutageAlarm;
 use self::runner::Runner;
@@ -88,8 +89,10 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         return Err(config::no_store_error().into());
     };
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
-    let is_started_by_cron = setup.console.mailed || spec.is_service_under_cron(console);
-    if is_started_by_cron {
+    let store = settings.endpoint.as_ref();
+    let mut mail = None;
+    if spec.is_started_by_cron(console) {
+        mail = Some(RunMail::new(&claim.key, store, &setup.claimant.host));
         mail_about_settings(&claim.key, &store_choice).reset();
     }
 
@@ -103,7 +106,6 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         setup.guard.dismiss();
         return Ok(epilogue.finish_refused(refused, None, Duration::ZERO, console, None));
     }
-    let store = settings.endpoint.as_ref();
     let console = setup.console;
     let scheduled_start = setup.scheduled_start.take();
     let start = scheduled_start.as_ref();
@@ -128,29 +130,24 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let obtained =
         claim.acquire_with_progress(claimant, scheduled, settings, &mut setup.events, console)?;
     let waited = clock::now() - asked_at;
-    setup.scheduled_start = obtained.scheduled_start;
 
     // Run, or explain why not.
-    let mail = if is_started_by_cron {
-        Some(RunMail::new(&claim.key, store, &setup.claimant.host))
-    } else {
-        None
-    };
     match obtained.answer {
         Ok(granted) => {
             spec.adopt_granted_ttl(args, granted.ttl);
-            let who = setup.claimant.clone();
-            let exit = Runner::new(&spec, setup, granted, waited, settings).run_job(mail)?;
-            if exit.status() == Some(0) && !spec.is_scheduled() && output::is_interactive() {
+            let (who, start) = (setup.claimant.clone(), obtained.scheduled_start);
+            let run = HeldRun::new(spec, who.clone(), start, granted, waited);
+            let exit = Runner::new(run, setup, settings).run_job(mail)?;
+            if exit.status() == Some(0) && args.every.is_none() && output::is_interactive() {
                 // The run is over, so a store that can't be read now changes nothing.
-                other_command::warn_if_job_needs_resolving(session, &spec.claim.key, &who).ok();
+                other_command::warn_if_job_needs_resolving(session, &args.lock.key, &who).ok();
             }
             Ok(exit)
         }
         Err(refusal) => {
             setup.guard.dismiss();
 
-            let start = setup.scheduled_start.as_ref();
+            let start = obtained.scheduled_start.as_ref();
             let skip_mail =
                 DailyMail::for_key("dblock-skip", &claim.key, store, &setup.claimant.host);
             let has_hook_run = outage.has_run_hook_for(&refusal);

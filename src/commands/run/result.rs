@@ -11,13 +11,11 @@ use crate::lock::{Claimant, Ending, Entry, Grant, Key, Kind, fit_to_column};
 use crate::output::{Console, ErrorMessage, end_reasons};
 use crate::problem::Problem;
 use crate::records::Condition;
-use crate::schedule::{JobEndCause, ScheduledStart};
+use crate::schedule::JobEndCause;
 use crate::script::verdict::{Failure, HiddenFailure};
-use crate::store::RunContext;
-use crate::system::signals;
 
 #[derive(Clone)]
-pub(super) struct RunResult {
+pub(crate) struct RunResult {
     pub(super) ending: Ending,
     pub(super) exit: Exit,
     pub(super) succeeded: bool,
@@ -28,6 +26,8 @@ pub(super) struct RunResult {
     /// The number of the signal with which somebody has stopped the job.
     pub(super) stop_signal: Option<i32>,
     pub(super) end_cause: JobEndCause,
+    /// Whether `--success-exit` names the job's status.
+    has_accepted_status: bool,
     /// Whether the status is that of a step, and not of the job's script.
     is_from_step: bool,
     /// About a failed step that does not fail the run.
@@ -62,6 +62,7 @@ impl RunResult {
             advice: spec.advice(outcome),
             stop_signal,
             end_cause: end_cause(outcome, stop_signal),
+            has_accepted_status: spec.plan.accepted.contains(outcome),
             is_from_step: false,
             warning: None,
         };
@@ -117,32 +118,14 @@ impl RunResult {
         result
     }
 
-    /// Records the stop signal in `context`, and the cause of the job's end in `start`.
-    pub(super) fn record_end_in(
-        &self,
-        context: &mut RunContext,
-        start: Option<&mut ScheduledStart>,
-    ) {
-        context.details.stopped_by = self.stop_signal.map(signals::name);
-        if let Some(start) = start {
-            start.end_cause = self.end_cause;
-        }
-    }
-
     /// Returns the run's entry for the history, without its times.
-    pub(super) fn history_entry(
-        &self,
-        spec: &RunSpec,
-        outcome: &Outcome,
-        grant: Grant,
-        claimant: Claimant,
-    ) -> Entry {
+    pub(super) fn history_entry(&self, grant: Grant, claimant: Claimant) -> Entry {
         // Only `ACCEPTED` shows that a status other than 0 is a success, so nothing may displace it.
         let warning = self
             .warning
             .as_deref()
             .filter(|_| self.exit.status() == Some(0));
-        let is_accepted = self.succeeded && spec.plan.accepted.contains(outcome);
+        let is_accepted = self.succeeded && self.has_accepted_status;
 
         Entry {
             status: self.exit.status(),

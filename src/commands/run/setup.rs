@@ -65,9 +65,7 @@ impl Setup {
 
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
         let scheduled_start = spec.scheduled_start(&claimant, settings);
-        console.mailed = scheduled_start
-            .as_ref()
-            .is_some_and(|start| !start.trigger.is_manual());
+        console.mailed = spec.is_job_under_cron();
         let full_history =
             FullHistoryWarning::new(&spec.claim.key, &*settings.endpoint, &claimant.host);
 

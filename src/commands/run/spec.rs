@@ -19,9 +19,8 @@ use crate::job::outcome::{AcceptedStatuses, Outcome, Unstarted};
 use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::acquire::{Refusal, WaitLimit};
-use crate::lease::call::Call;
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
+use crate::lock::{Claimant, Entry, Kind, TimeLimit, Ttl};
 use crate::output::{self, Console};
 use crate::records::{Condition, JobIdentity, Origin, RunDetails, StartedByCron};
 use crate::schedule::{
@@ -47,7 +46,8 @@ pub(super) struct RunSpec {
     accepts_other_statuses: bool,
     every: Option<Every>,
     policy: RunPolicy,
-    trigger: Option<TriggerArg>,
+    /// `None` without `--every`.
+    trigger: Option<Trigger>,
     /// The options that a command needs to run the job in the same way, apart from its schedule.
     rerun_options: Vec<String>,
     /// The working directory. Read at the start, because a deployment may repoint a symlink while
@@ -74,7 +74,7 @@ impl RunSpec {
             need_own_lease: options_needing_own_lease(args),
             accepts_other_statuses: !args.success_exit.is_empty(),
             every: args.every.clone(),
-            trigger: args.trigger,
+            trigger: trigger_from(args),
             policy: policy_from(args),
             rerun_options: rerun_options(args, ttl),
             directory: config::working_directory(),
@@ -167,28 +167,17 @@ impl RunSpec {
         self.every.is_some()
     }
 
-    /// Returns whether this is a service that cron tries to start every minute, and would mail about
-    /// just as often.
-    pub(super) fn is_service_under_cron(&self, console: Console) -> bool {
-        let does_not_wait = self.claim.wait_limit == WaitLimit::None;
-        self.claim.is_service && does_not_wait && console.quiet && console.is_unattended()
+    /// Returns whether this is a scheduled job that no person has started.
+    pub(super) fn is_job_under_cron(&self) -> bool {
+        self.trigger.is_some_and(|trigger| !trigger.is_manual())
     }
 
-    /// Returns whether this run is started again and again, with its output mailed each time.
+    /// Returns whether this run is started again and again, with its output mailed each time. That also goes
+    /// for a service that cron tries to start every minute.
     pub(super) fn is_started_by_cron(&self, console: Console) -> bool {
-        (self.is_scheduled() && !self.trigger().is_manual()) || self.is_service_under_cron(console)
-    }
-
-    fn trigger(&self) -> Trigger {
-        if let Some(options) = self.trigger.and_then(TriggerArg::rerun) {
-            return Trigger::Rerun(options);
-        }
-        match self.trigger {
-            Some(TriggerArg::Manual) => Trigger::Forced,
-            None if output::is_interactive() => Trigger::Terminal,
-            _ if processes::is_reboot_job() => Trigger::Reboot,
-            _ => Trigger::Scheduler,
-        }
+        let does_not_wait = self.claim.wait_limit == WaitLimit::None;
+        self.is_job_under_cron()
+            || (self.claim.is_service && does_not_wait && console.quiet && console.is_unattended())
     }
 
     /// Describes this start and finds its due time, if the job is a scheduled one.
@@ -198,7 +187,7 @@ impl RunSpec {
         settings: &config::Settings,
     ) -> Option<ScheduledStart> {
         let mut start = start_now(self.every.clone()?, self.policy.clone());
-        start.trigger = self.trigger();
+        start.trigger = self.trigger?;
 
         let schema = settings.schema.as_deref();
         let command = config::command_for_job_id(&self.command);
@@ -263,29 +252,6 @@ impl RunSpec {
         }
     }
 
-    /// Returns the call that ends a lease.
-    pub(super) fn release_call(
-        &self,
-        grant: &Grant,
-        mut end: End,
-        entry: Option<Box<Entry>>,
-        start: Option<&ScheduledStart>,
-        context: &RunContext,
-    ) -> Call {
-        if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
-            *succeeded = entry.succeeded();
-        }
-
-        let is_once = self.claim.condition == Some(Condition::Once);
-        match (start, entry) {
-            (Some(start), Some(entry)) => {
-                Call::FinishScheduled(Box::new(start.clone()), end, entry, context.clone())
-            }
-            (_, Some(entry)) if is_once && entry.succeeded() => Call::FinishOnce(entry),
-            (_, entry) => Call::Release(grant.clone(), end, entry),
-        }
-    }
-
     pub(super) fn job_spec(&self, inherited: Inherited) -> JobSpec {
         let mut words = self.command.iter().cloned();
         JobSpec {
@@ -297,6 +263,19 @@ impl RunSpec {
             heir_of: (!terminal::in_pipeline()).then(getpgrp),
         }
     }
+}
+
+fn trigger_from(args: &RunOptions) -> Option<Trigger> {
+    args.every.as_ref()?;
+    if let Some(options) = args.trigger.and_then(TriggerArg::rerun) {
+        return Some(Trigger::Rerun(options));
+    }
+    Some(match args.trigger {
+        Some(TriggerArg::Manual) => Trigger::Forced,
+        None if output::is_interactive() => Trigger::Terminal,
+        _ if processes::is_reboot_job() => Trigger::Reboot,
+        _ => Trigger::Scheduler,
+    })
 }
 
 fn is_not_found(outcome: &Outcome) -> bool {

@@ -8,10 +8,11 @@ use clap::FromArgMatches as _;
 
 use super::dispatch;
 use crate::cli::{self, Invocation, StoreArgs};
-pub(crate) use crate::commands::run::simulated::SimulatedRun;
+pub(crate) use crate::commands::run::simulated::{GrantedRun, WaitingRun};
 use crate::commands::session::Session;
 use crate::config::{Settings, Sources};
 use crate::exit::Exit;
+use crate::lease::acquire::AcquireParams;
 use crate::system::simulated::with_host;
 
 thread_local! {
@@ -28,13 +29,13 @@ pub(crate) fn execute(words: &[String]) -> Exit {
         .unwrap_or_else(|error| dispatch::report_error(&error, invocation, &Default::default()))
 }
 
-/// Begins a `dblock run`.
-pub(crate) fn start_run(words: &[String]) -> SimulatedRun {
+/// Begins a `dblock run`, and returns what it asks the store for.
+pub(crate) fn start_run(words: &[String]) -> (WaitingRun, AcquireParams) {
     let invocation = &*parse(words);
     let Invocation::Run(args) = invocation else {
         panic!("{words:?} is no run");
     };
-    SimulatedRun::new(session(invocation), args)
+    WaitingRun::new(session(invocation), args)
 }
 
 fn session(invocation: &Invocation) -> Session {

@@ -8,38 +8,37 @@ use crate::commands::run::result::RunResult;
 use crate::commands::run::variables::grant_variables;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
-use crate::lease::Loss;
-use crate::lease::call::Call;
 use crate::lease::events::Events;
 use crate::lock::{Grant, to_millis};
 use crate::output::{self, Console};
+use crate::system::clock;
 use crate::system::processes::Ended;
 use crate::views::{DueTimes, RunReport};
 use anyhow::Error;
 use std::time::Duration;
 
-impl Runner<'_> {
+impl Runner {
     /// Runs the job and releases the lock. Then handles its output, the report and the hook.
     pub(in crate::commands::run) fn run_job(
         mut self,
         mail: Option<RunMail>,
     ) -> Result<Exit, Error> {
         let console = self.setup.console;
-        let epilogue = &self.spec.epilogue;
-        let acquired_at = epilogue.report.as_ref().map(|_| output::now_in_rfc3339());
+        let report = self.run.spec.epilogue.report.as_ref();
+        let acquired_at = report.map(|_| output::now_in_rfc3339());
         self.observer = self.choose_observer()?;
         let (outcome, job_result) = self.supervise()?;
 
         let grant = &self.record.grant;
-        let start = self.setup.scheduled_start.as_ref();
+        let (spec, start) = (&self.run.spec, self.run.start.as_ref());
         let finished = FinishedRun {
-            epilogue,
+            epilogue: &spec.epilogue,
             console,
             grant,
             acquired_at,
-            waited: self.waited,
-            held: self.time_held(),
-            renewals: self.renewals,
+            waited: self.run.waited,
+            held: self.run.time_held(clock::now()),
+            renewals: self.run.renewals,
             due_times: DueTimes::from_start(start),
         };
 
@@ -48,18 +47,11 @@ impl Runner<'_> {
         delivery.await_output_briefly(job_result.succeeded, events);
         let result = job_result.with_output_loss(delivery.describe_loss());
 
-        if start.is_some() || !result.succeeded || result.was_interrupted() {
-            events.send_call(Call::KeepContext(grant.clone(), self.context));
+        if let Some(call) = self.run.context_call(&result) {
+            events.send_call(call);
         }
-        // After a loss the store may be out of reach, and is not worth waiting for. But it has just
-        // answered if it has told us of a revocation.
-        let sighted_start = match outcome {
-            Outcome::Lost(Loss::Revoked(_), _) => start,
-            Outcome::Lost(..) | Outcome::Unproven(_) => None,
-            _ => start,
-        };
-        let mut sighting = Call::note_host(&grant.key, sighted_start, rerun::finds_own_entry);
-        if self.spec.keep_output && !result.succeeded {
+        let mut sighting = self.run.host_call(&outcome, rerun::finds_own_entry);
+        if spec.keep_output && !result.succeeded {
             delivery.store_last_lines(grant, console, events, &mut sighting);
         }
         events.close_store_after(sighting);
@@ -80,7 +72,7 @@ impl Runner<'_> {
 
         finished.write_report(&result);
         if !result.succeeded {
-            finished.run_failure_hook(&outcome, &result, self.spec.plan.runs_once, events);
+            finished.run_failure_hook(&outcome, &result, spec.plan.runs_once, events);
         }
 
         // If the job was stopped, dblock exits at once and the capture process delivers the output.

@@ -6,7 +6,7 @@ use crate::system::signals::Sig;
 use crate::system::terminal;
 use nix::unistd::getpgrp;
 
-impl Runner<'_> {
+impl Runner {
     pub(super) fn take_terminal_back(&self) {
         if let Some(terminal) = &self.setup.terminal {
             terminal.take_back(self.setup.guard.leader());

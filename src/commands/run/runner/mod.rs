@@ -8,28 +8,24 @@ use std::io;
 use std::time::Duration;
 
 use super::delivery::Delivery;
+use super::held_run::HeldRun;
 use super::observer::{Observer, describe_blind_spots};
-use super::overlap::OverlapTimer;
 use super::result::RunResult;
 use super::service::ServiceReporter;
 use super::setup::Setup;
-use super::spec::RunSpec;
 use super::variables::job_variables;
 use crate::config::Settings;
 use crate::job::guard::Report;
-use crate::job::lease_file::LeaseFacts;
-use crate::job::lease_file::LeaseReading;
+use crate::job::lease_file::{LeaseFacts, LeaseReading};
 use crate::job::nesting::{self, OuterLease};
 use crate::job::outcome::{Outcome, StartFault};
-use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor, Survivors};
-use crate::lease::acquire::Granted;
+use crate::job::supervisor::{Action, Event, Leftovers, Supervisor, Survivors};
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::Incoming;
-use crate::lock::{End, Entry, Owner};
-use crate::output::{self};
+use crate::output;
 use crate::records::Job;
 use crate::schedule::ScheduledStart;
-use crate::store::{Released, RunContext};
+use crate::store::Released;
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
@@ -45,19 +41,10 @@ const IMMEDIATE_GRANT: Duration = Duration::from_millis(20);
 /// How long a service manager may take to signal all processes of a unit.
 const SHUTDOWN_SPREAD: Duration = Duration::from_millis(100);
 
-pub(super) struct Runner<'a> {
-    spec: &'a RunSpec,
+pub(super) struct Runner {
+    run: HeldRun,
     setup: Setup,
     record: LeaseFacts,
-    /// When the granted request was sent.
-    sent: Tick,
-    /// Earlier attempts that may have left a row.
-    former: Vec<Owner>,
-    standbys_wait_until: Option<Tick>,
-    waited: Duration,
-    granted_at: Tick,
-    gone_at: Option<Tick>,
-    renewals: u64,
     /// Why the guard was asked to name the survivors.
     survivors_to_report: Option<Survivors>,
     delivery: Delivery,
@@ -65,23 +52,14 @@ pub(super) struct Runner<'a> {
     observer: Option<Observer>,
     /// The events that arrived before the supervisor began.
     deferred: Vec<Incoming>,
-    /// What the history gets for a scheduled, a failed or a stopped run.
-    context: RunContext,
     is_history_full: bool,
     service: Option<ServiceReporter>,
-    overlap: OverlapTimer,
 }
 
-impl<'a> Runner<'a> {
-    pub(super) fn new(
-        spec: &'a RunSpec,
-        mut setup: Setup,
-        granted: Granted,
-        waited: Duration,
-        settings: &Settings,
-    ) -> Self {
-        let grant = granted.grant;
-        let took = output::format_exact_duration(waited);
+impl Runner {
+    pub(super) fn new(run: HeldRun, mut setup: Setup, settings: &Settings) -> Self {
+        let (spec, grant) = (&run.spec, run.granted.grant.clone());
+        let took = output::format_exact_duration(run.waited);
         setup.console.info(&format_args!(
             "\"{}\" granted with token {} to owner {} in {took}",
             grant.key, grant.token, grant.owner
@@ -100,15 +78,11 @@ impl<'a> Runner<'a> {
             None
         };
 
-        let granted_at = clock::now();
         Self {
             service,
-            overlap: OverlapTimer::new(setup.scheduled_start.as_ref(), waited, granted_at),
             observer: None,
             deferred: Vec::new(),
-            context: spec.context(setup.scheduled_start.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
-            spec,
             setup,
             record: LeaseFacts {
                 slots: spec.claim.terms.slots,
@@ -119,13 +93,7 @@ impl<'a> Runner<'a> {
                 table: settings.endpoint.table(),
                 grant,
             },
-            sent: granted.sent,
-            former: granted.former,
-            standbys_wait_until: granted.standbys_wait_until,
-            waited,
-            granted_at,
-            gone_at: None,
-            renewals: 0,
+            run,
             survivors_to_report: None,
             is_history_full: false,
         }
@@ -137,11 +105,11 @@ impl<'a> Runner<'a> {
         };
 
         if self.setup.console.verbose {
-            for line in describe_blind_spots(self.spec, period) {
+            for line in describe_blind_spots(&self.run.spec, period) {
                 self.setup.console.info(&line);
             }
         }
-        Ok(Observer::new(self.spec, period))
+        Ok(Observer::new(&self.run.spec, period))
     }
 
     /// Returns the time between the job's runs, if its steps are to be observed.
@@ -150,17 +118,17 @@ impl<'a> Runner<'a> {
     /// command without `--every`, whose success would clear the job's failure. Any other run keeps
     /// the status of its command, as under flock(1).
     fn period_if_observed(&mut self) -> io::Result<Option<Duration>> {
-        if let Some(start) = &self.setup.scheduled_start {
+        if let Some(start) = &self.run.start {
             return Ok(Some(start.period()));
         }
-        if self.spec.plan.runs_once {
+        if self.run.spec.plan.runs_once {
             return Ok(Some(Duration::MAX));
         }
 
         // Most commands have nothing to observe, and so need no further call to the store.
         let has_something_to_say = self.setup.console.verbose
-            && !describe_blind_spots(self.spec, Duration::MAX).is_empty();
-        if !has_something_to_say && Observer::new(self.spec, Duration::MAX).is_none() {
+            && !describe_blind_spots(&self.run.spec, Duration::MAX).is_empty();
+        if !has_something_to_say && Observer::new(&self.run.spec, Duration::MAX).is_none() {
             return Ok(None);
         }
 
@@ -175,7 +143,7 @@ impl<'a> Runner<'a> {
 
     /// Returns the key's schedule, if it has one and the store answers before the first renewal is due.
     fn read_schedule(&mut self) -> io::Result<Option<Box<Job>>> {
-        let until = self.sent + self.spec.plan.lease.timeline.call_timeout();
+        let until = self.run.granted.sent + self.run.spec.plan.lease.timeline.call_timeout();
         let events = &mut self.setup.events;
         events.send_call(Call::ReadSchedule(self.record.grant.key.clone()));
 
@@ -193,8 +161,7 @@ impl<'a> Runner<'a> {
 
     /// Executes the supervisor's actions and passes it the events, until it finishes the run.
     fn supervise(&mut self) -> io::Result<(Outcome, RunResult)> {
-        let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
-        machine.set_standby_deadline(self.standbys_wait_until);
+        let (mut machine, first) = self.run.begin(clock::now());
         let mut actions = VecDeque::from(first);
         loop {
             self.setup
@@ -206,8 +173,8 @@ impl<'a> Runner<'a> {
             let mut events = Vec::new();
             while let Some(action) = actions.pop_front() {
                 if let Action::Finish(outcome) = action {
-                    let result = self.job_result(&outcome, &machine);
-                    return Ok((outcome, result));
+                    let result = RunResult::new(&self.run.spec, &outcome, &machine);
+                    return Ok((outcome, self.add_failed_step(result)));
                 }
                 if let Some(event) = self.execute(action, &machine) {
                     events.push(event);
@@ -246,24 +213,12 @@ impl<'a> Runner<'a> {
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
 
             actions.extend(machine.handle_all(events, now));
-            self.count_as_success_if_due(&machine, now);
+            if let Some(call) = self.run.take_due_call(&machine, now) {
+                self.setup.events.send_call(call);
+            }
             if let Some(service) = &mut self.service {
                 service.observe(ended, &machine);
             }
-        }
-    }
-
-    /// Keeps a long run that may overlap with the next one from holding up its schedule.
-    fn count_as_success_if_due(&mut self, machine: &Supervisor, now: Tick) {
-        if machine.outcome().is_some() {
-            self.overlap.cancel();
-        }
-
-        let (grant, claimant) = (&self.record.grant, &self.setup.claimant);
-        if let Some(start) = &self.setup.scheduled_start
-            && let Some(call) = self.overlap.take_call_if_due(start, grant, claimant, now)
-        {
-            self.setup.events.send_call(call);
         }
     }
 
@@ -274,8 +229,7 @@ impl<'a> Runner<'a> {
         }
 
         let poll_at = self.setup.guard.must_look().then(|| clock::now() + POLL);
-        let deadlines = [machine.wake_at(), poll_at, self.overlap.wake_at()];
-        let until = deadlines.into_iter().flatten().min();
+        let until = self.run.wake_at(machine).into_iter().chain(poll_at).min();
         self.setup.events.wait(until, self.setup.guard.socket())
     }
 
@@ -301,13 +255,7 @@ impl<'a> Runner<'a> {
                     .console
                     .report_connection(answer.connected.as_ref());
                 self.is_history_full |= answer.is_history_full;
-                if let Reply::CountedAsSuccess(result) = &answer.reply {
-                    if result.is_err() {
-                        self.overlap.retry_later(clock::now());
-                    }
-                    return None;
-                }
-                Some(Event::Answer(answer.sent, answer.reply))
+                self.run.on_reply(answer.sent, answer.reply, clock::now())
             }
             Incoming::Timer => Some(Event::Timer),
         }
@@ -360,19 +308,13 @@ impl<'a> Runner<'a> {
                 self.setup.console.report_survivors(key, why, &pids);
                 return None;
             }
-            Report::Gone => {
-                self.gone_at = Some(clock::now());
-                Event::JobGone
-            }
+            Report::Gone => self.run.on_job_gone(clock::now()),
             Report::Dead => Event::GuardDied,
         })
     }
 
     /// Returns the event that the action causes at once, if any.
     fn execute(&mut self, action: Action, machine: &Supervisor) -> Option<Event> {
-        let grant = &self.record.grant;
-        let events = &self.setup.events;
-
         match action {
             Action::Start(deadline) => {
                 if let Err(fault) = self.start_job(deadline) {
@@ -380,10 +322,11 @@ impl<'a> Runner<'a> {
                 }
             }
             Action::Extend(deadline) => self.setup.guard.extend(deadline),
-            Action::Renew => events.send_call(Call::Renew(grant.clone(), self.spec.claim.ttl)),
-            Action::Peek(deadline) => events.send_call(Call::Peek(grant.clone(), deadline)),
-            Action::Release(end) => self.release(end, machine),
-            Action::ForgetRefusals => events.send_call(Call::ForgetRefusals),
+            Action::Renew
+            | Action::Peek(_)
+            | Action::Release(_)
+            | Action::Record(_)
+            | Action::ForgetRefusals => self.ask_store(&action, machine),
             Action::Forward(Sig::Cont) | Action::Resume => {
                 self.hand_terminal_over();
                 self.setup.guard.forward(Sig::Cont);
@@ -405,14 +348,8 @@ impl<'a> Runner<'a> {
             Action::ContinueGroup => signals::continue_group(),
             Action::SignalGroup(number) => signals::send_to_group(number),
             Action::Say(note) => {
-                if let Note::Renewed(_) = note {
-                    self.renewals += 1;
-                }
-                self.setup.console.print_note(&grant.key, &note);
-            }
-            Action::Record(outcome) => {
-                let entry = self.history_entry(&outcome, machine);
-                self.setup.events.send_call(Call::Record(entry));
+                self.run.on_note(&note);
+                self.setup.console.print_note(&self.record.grant.key, &note);
             }
             // `supervise` returns when it sees this action.
             Action::Finish(_) => {}
@@ -420,26 +357,18 @@ impl<'a> Runner<'a> {
         None
     }
 
-    fn release(&mut self, end: End, machine: &Supervisor) {
-        let entry = machine
-            .outcome()
-            .map(|outcome| self.history_entry(outcome, machine));
-
-        let grant = &self.record.grant;
-        let events = &self.setup.events;
-        events.remove_stray_rows(&grant.key, std::mem::take(&mut self.former));
-
-        let start = self.setup.scheduled_start.as_ref();
-        events.send_call(
-            self.spec
-                .release_call(grant, end, entry, start, &self.context),
-        );
+    fn ask_store(&mut self, action: &Action, machine: &Supervisor) {
+        let of_job = self.run.result_for(action, machine);
+        let result = of_job.map(|result| self.complete_result(result));
+        for call in self.run.calls_for(action, result, clock::now()) {
+            self.setup.events.send_call(call);
+        }
     }
 
     fn start_job(&mut self, deadline: Tick) -> Result<(), StartFault> {
         // `Setup::prepare` handles an immediate start without a terminal. After a wait, check again,
         // because the shell may have exited.
-        if self.setup.terminal.is_some() || self.waited > IMMEDIATE_GRANT {
+        if self.setup.terminal.is_some() || self.run.waited > IMMEDIATE_GRANT {
             self.orphan_job_group_if_ours_is_orphaned();
         }
 
@@ -451,61 +380,38 @@ impl<'a> Runner<'a> {
             place: Some(*place),
         });
 
-        let mut variables = job_variables(self.spec, &self.record, place);
+        let mut variables = job_variables(&self.run.spec, &self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
-        for (name, value) in
-            DueTimes::from_start(self.setup.scheduled_start.as_ref()).env_variables()
-        {
+        for (name, value) in DueTimes::from_start(self.run.start.as_ref()).env_variables() {
             variables.push((name.to_owned(), value));
         }
 
-        let scope = self.spec.plan.scope();
+        let scope = self.run.spec.plan.scope();
         let arguments = self.observer.as_ref().map(Observer::arguments);
         self.setup
             .guard
             .start_with_scope(variables, arguments, deadline, scope)
     }
 
-    fn job_result(&mut self, outcome: &Outcome, machine: &Supervisor) -> RunResult {
-        let result = RunResult::new(self.spec, outcome, machine);
-        let failure = self.observer.as_mut().and_then(Observer::first_failure);
-        match failure {
-            Some(step) if result.succeeded => result.with_failed_step(&self.spec.claim.key, &step),
+    fn add_failed_step(&mut self, result: RunResult) -> RunResult {
+        match self.observer.as_mut().and_then(Observer::first_failure) {
+            Some(step) if result.succeeded => {
+                result.with_failed_step(&self.record.grant.key, &step)
+            }
             _ => result,
         }
     }
 
-    /// Returns the run's entry for the history, and completes the records that go with it.
-    fn history_entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
-        let job_result = self.job_result(outcome, machine);
-        if job_result.succeeded {
+    /// Adds what the job's steps and its output show, before the result is recorded.
+    fn complete_result(&mut self, result: RunResult) -> RunResult {
+        let result = self.add_failed_step(result);
+        if result.succeeded {
             // Keep this wait short, because the release must still reach the store before the lease
             // expires.
-            let limit = self.spec.plan.lease.timeline.call_timeout() / 4;
+            let limit = self.run.spec.plan.lease.timeline.call_timeout() / 4;
             self.delivery.await_confirmation(limit);
         }
-
-        let result = job_result.with_output_loss(self.delivery.describe_loss());
-        result.record_end_in(&mut self.context, self.setup.scheduled_start.as_mut());
-
-        let grant = self.record.grant.clone();
-        let claimant = self.setup.claimant.clone();
-        let age = match self.gone_at {
-            Some(gone_at) if result.succeeded => clock::now() - gone_at,
-            _ => Duration::ZERO,
-        };
-        Box::new(Entry {
-            waited: Some(self.waited),
-            held: self.time_held(),
-            age,
-            renewals: self.renewals,
-            ..result.history_entry(self.spec, outcome, grant, claimant)
-        })
-    }
-
-    /// Returns the time from the grant to the end of the job, or until now.
-    fn time_held(&self) -> Duration {
-        self.gone_at.unwrap_or_else(clock::now) - self.granted_at
+        result.with_output_loss(self.delivery.describe_loss())
     }
 }
 

@@ -1,8 +1,8 @@
 //! What the player keeps about processes and backups.
 
-use crate::commands::start::simulated::SimulatedRun;
+use crate::commands::start::simulated::{GrantedRun, WaitingRun};
 use crate::job::supervisor::Supervisor;
-use crate::lease::acquire::{Acquisition, Granted};
+use crate::lease::acquire::Acquisition;
 use crate::lease::call::Reply;
 use crate::simulation::fleet::log::{Block, Starter};
 use crate::store::simulated::Tables;
@@ -23,7 +23,6 @@ pub(super) struct Process {
     /// Its place in the log's starts.
     pub id: usize,
     pub host: usize,
-    pub dblock: SimulatedRun,
     pub length: Option<i64>,
     /// Its place in the log's runs, once its job has begun.
     pub run: Option<usize>,
@@ -36,8 +35,8 @@ pub(super) struct Process {
 
 pub(super) enum Stage {
     /// While it sleeps in the store's queue, the answer is held back.
-    Acquiring(Box<Acquisition>, Option<(Tick, Reply)>),
-    Supervising(Box<Supervisor>, Granted),
+    Acquiring(Box<WaitingRun>, Box<Acquisition>, Option<(Tick, Reply)>),
+    Supervising(Box<GrantedRun>, Box<Supervisor>),
 }
 
 pub(super) struct Backup {
