@@ -5,11 +5,14 @@
 
 # Cron's PATH has /usr/bin, and dblock's hints name pages in /usr/share/doc/dblock.
 PREFIX ?= /usr
+# GNU's name for it works too.
+prefix = $(PREFIX)
 PROGRAM = target/dist/dblock
 
-# Each entry is SOURCE:DESTINATION, below PREFIX. The pages keep their places, so that their links work.
+# Each entry is SOURCE:DESTINATION, below the prefix. The pages keep their places, so that their links work.
 doc = share/doc/dblock
-pages = README.md SECURITY.md CHANGELOG.md LICENSE schema.sql $(wildcard docs/*.* docs/*/*)
+pages = README.md SECURITY.md CHANGELOG.md CONTRIBUTING.md ARCHITECTURE.md LICENSE schema.sql \
+	benches/README.md $(wildcard docs/*.* docs/*/*)
 files = $(foreach file,$(pages),$(file):$(doc)/$(file)) \
 	$(foreach file,$(wildcard packaging/examples/*),$(file):$(doc)/examples/$(notdir $(file))) \
 	$(foreach file,$(wildcard man/*.1),$(file):share/man/man1/$(notdir $(file))) \
@@ -18,9 +21,9 @@ files = $(foreach file,$(pages),$(file):$(doc)/$(file)) \
 	completions/_dblock:share/zsh/$(zsh)/_dblock
 
 # Debian's zsh doesn't search /usr/share/zsh/site-functions.
-is_debian = $(shell test "$(PREFIX)" = /usr && test -e "$(DESTDIR)/etc/debian_version" && echo yes)
+is_debian = $(shell test "$(prefix)" = /usr && test -e "$(DESTDIR)/etc/debian_version" && echo yes)
 zsh = $(if $(is_debian),vendor-completions,site-functions)
-root = $(DESTDIR)$(PREFIX)
+root = $(DESTDIR)$(prefix)
 
 .PHONY: all install uninstall
 

@@ -37,10 +37,10 @@ fn has_anchor(page: &Path, name: &str) -> bool {
         || headings.any(|heading| anchor(heading.trim_start_matches(['#', ' '])) == name)
 }
 
-#[test]
-fn each_link_leads_to_a_page_and_a_heading() {
+/// Returns a line for each link in these pages that leads to no file, or to no heading in it.
+pub(crate) fn dead_links(pages: impl Iterator<Item = (PathBuf, String)>) -> Vec<String> {
     let mut broken = Vec::new();
-    for (page, text) in guides().chain(pages_in("docs/reference")) {
+    for (page, text) in pages {
         let links = text.split("](").skip(1);
         let links = links.filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.starts_with("http")) {
@@ -55,6 +55,12 @@ fn each_link_leads_to_a_page_and_a_heading() {
             }
         }
     }
+    broken
+}
+
+#[test]
+fn each_link_leads_to_a_page_and_a_heading() {
+    let broken = dead_links(guides().chain(pages_in("docs/reference")));
     assert!(broken.is_empty(), "{broken:#?}");
 }
 

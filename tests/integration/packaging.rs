@@ -1,8 +1,9 @@
 //! `make install` works, the files that `packaging/` uses exist, and its examples work.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use crate::manual::dead_links;
 use crate::support::cleanup;
 use crate::support::dblock::{Dblock, PROGRAM};
 use crate::support::store::TestStore;
@@ -67,6 +68,33 @@ fn everybody_can_read_the_installed_manual_examples_and_completions() {
         find "$0" ! -perm -444 -o -type d ! -perm -111"#;
     let differences = inspect(&root.path().join("opt/tools"), compare).run();
     differences.code(0).stdout("");
+}
+
+#[test]
+fn the_installed_manual_has_no_dead_link() {
+    let root = cleanup::directory();
+    make("install", root.path()).run().code(0);
+
+    let found = inspect(root.path(), "find \"$0\" -name '*.md'")
+        .run()
+        .code(0);
+    assert!(found.text().contains("/docs/setup.md\n"), "{found:?}");
+    let read_page = |path| (PathBuf::from(path), fs::read_to_string(path).expect(path));
+
+    let broken = dead_links(found.text().lines().map(read_page));
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn the_prefix_may_be_given_in_lower_case() {
+    let root = cleanup::directory();
+    let make_with_prefix = |target| make(target, root.path()).arg("prefix=/opt/tools");
+    let programs = || inspect(root.path(), "cd \"$0\" && find . -path '*/bin/*'").run();
+
+    make_with_prefix("install").run().code(0);
+    programs().code(0).stdout("./opt/tools/bin/dblock\n");
+    make_with_prefix("uninstall").run().code(0);
+    programs().code(0).stdout("");
 }
 
 #[test]

@@ -29,7 +29,7 @@ pub(in crate::crontab) enum Doubt {
     OwnTest,
     /// It only tests the result of a program, which is most likely the job.
     TestOfResult,
-    /// It starts the tasks that are due in this very minute, and never catches up.
+    /// It starts the tasks that are due in this very minute, and catches up only briefly, if at all.
     Dispatcher { is_magento: bool },
     /// Another program manages the job's crontab line, and would undo a conversion.
     WrittenBy(Marker),

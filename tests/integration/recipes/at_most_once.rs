@@ -259,17 +259,21 @@ fn making_up_an_earlier_run_does_not_hide_the_latest_failure() {
 }
 
 #[test]
-fn an_early_run_is_not_repeated_even_by_a_late_start() {
-    let [entry, run_early] = recipe("Run the invoices early")[..] else {
+fn an_early_run_is_not_repeated_by_a_late_start_and_a_holiday_skips_no_invoices() {
+    let [entry, wrapper, run_early] = recipe("Run the invoices early")[..] else {
         panic!("the page has other steps than this test knows");
     };
     let site = Site::with_entry();
     site.at("2027-01-01 06:00").cron().run().code(0);
 
-    let wrapper = site.localize(recipe("No run on a holiday")[1]);
-    site.host.program("unless-holiday.sh", &wrapper);
-    let holidays = site.localize(inline_code(COLLECTIONS[0], "/etc/holidays"));
-    fs::write(holidays, "2027-02-01\n").expect("a file");
+    site.host.program("unless-sent.sh", &site.localize(wrapper));
+    for (list, date) in [
+        ("/etc/invoices", "2027-02-01\n"),
+        ("/etc/holidays", "2027-03-01\n"),
+    ] {
+        let path = site.localize(inline_code(COLLECTIONS[0], list));
+        fs::write(path, date).expect("a file");
+    }
     site.write_crontab(entry);
     site.at("2027-01-29 10:00").follow(run_early);
 

@@ -126,7 +126,7 @@ fn no_job_runs_twice_in_a_move_to_another_postgres() {
         )
         .replace("psql", &Postgres::program("psql").display().to_string())
         .replace(" ops >", &format!(" {from} >"))
-        .replace("ops.sql ops", &format!("ops.sql {to}"))
+        .replace(" ops <", &format!(" {to} <"))
         .replace("ROLE jobs", &format!("ROLE {}", old.pg().user()));
     // The dump has the rights of the old account, whose name the new one has in the runbook.
     server.query(&format!("GRANT {} TO {}", old.pg().user(), new.pg().user()));
@@ -160,7 +160,7 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     let import = "dblock run --key import --once -- echo imported";
     host.call(import).run().code(0);
     let (trial, _) = copy.trim_end().rsplit_once('\n').expect("several commands");
-    let trial = host.call(&format!("set -e\n{trial}\ndblock retire import"));
+    let trial = host.call(&format!("{trial} dblock retire import"));
     trial.env("PGPASSWORD", PASSWORD).run().code(0);
 
     let mut service = host.call(SERVICE).start();
@@ -176,8 +176,7 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
         let has_waiter = status.text().contains("\n  waiting ");
         wait::check(has_waiter, status.text().to_owned())
     });
-    let copy = host.call(&format!("set -e\n{copy}"));
-    copy.env("PGPASSWORD", PASSWORD).run().code(0);
+    host.call(copy).env("PGPASSWORD", PASSWORD).run().code(0);
     let mut service = on_new(SERVICE).start();
     on_new(unblock).run().code(0);
     service.job();
@@ -200,12 +199,27 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     assert_eq!(host.calls(), "report.sh \ninvoices.sh \n");
 }
 
+#[test]
+fn the_old_account_is_not_locked_after_a_step_that_has_failed() {
+    let steps = recipe_in(OPERATING, "Move to another database");
+    for (copy, steps_before_lock) in [(steps[2], 3), (steps[3], 2)] {
+        for failing_step in 1..=steps_before_lock {
+            let host = Host::new(&[]);
+            let client = format!("[ $(wc -l <\"$CALLS\") -ne {failing_step} ]");
+            for name in ["mysqldump", "mysql", "pg_dump", "psql"] {
+                host.program(name, &client);
+            }
+
+            host.call(copy).run().code(1);
+            assert_eq!(host.calls().lines().count(), failing_step, "{copy}");
+        }
+    }
+}
+
 /// Returns the last command of "Stop using dblock" for this client.
 fn command_that_drops_the_database(client: &str) -> &'static str {
     let mut commands = recipe_in(OPERATING, "Stop using dblock")[1].lines();
-    commands
-        .find(|line| line.starts_with(client))
-        .expect(client)
+    commands.find(|line| line.contains(client)).expect(client)
 }
 
 #[test]
@@ -213,8 +227,7 @@ fn the_database_and_its_account_can_be_dropped() {
     let server = Server::start();
     let mysql = client(Make::Mariadb, "mysql", &server);
     let set_up = format!("dblock init --print-sql --url mysql://jobs@db1/ops | {mysql}");
-    let drop =
-        command_that_drops_the_database("mysql").replace("mysql --host db1 --user root -p", &mysql);
+    let drop = command_that_drops_the_database("mysql").replace("sudo mysql", &mysql);
     let traces = || {
         let sql = "SELECT user FROM mysql.user WHERE user = 'jobs' \
                    UNION SELECT schema_name FROM information_schema.schemata WHERE schema_name = 'ops'";
@@ -237,8 +250,7 @@ fn the_database_and_its_account_can_be_dropped_on_postgres() {
         server.port()
     );
     let set_up = format!("dblock init --print-sql --url postgres://jobs@db1/ops | {psql}");
-    let drop = command_that_drops_the_database("psql")
-        .replace("psql --host db1 --username postgres", &psql);
+    let drop = command_that_drops_the_database("psql").replace("sudo -u postgres psql", &psql);
     let traces = || {
         let sql = "SELECT rolname FROM pg_roles WHERE rolname = 'jobs' \
                    UNION SELECT datname FROM pg_database WHERE datname = 'ops'";

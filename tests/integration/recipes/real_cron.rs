@@ -116,10 +116,7 @@ impl Site {
         } else {
             MONITORING
         };
-        let create = inline_code(
-            page,
-            &format!("sudo install -m 700 -o deploy /dev/null {path}"),
-        );
+        let create = inline_code(page, &format!("test -e {path}"));
         let create = create.replace("sudo ", "").replace("deploy", user);
         self.host.shell("root", &create).run().code(0);
 
@@ -128,6 +125,11 @@ impl Site {
             .stdin(text)
             .run()
             .code(0);
+
+        // The step is pasted again, and keeps the script.
+        let again = self.host.shell("root", &format!("{create}; cat {path}"));
+        again.run().code(0).stdout(text);
+
         self.host
             .shell("nobody", &format!("cat {path}"))
             .run()

@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 use super::screen::session;
 use super::{Host, inline_code, recipe_in};
 use crate::support::dblock::Dblock;
-use crate::support::postgres::Postgres;
+use crate::support::postgres::{Postgres, SUPERUSER};
 use crate::support::server::{Server, mariadb_plugin_flag};
 use crate::support::wait;
 
@@ -34,10 +34,7 @@ impl Site {
 
     fn with_mysql(server: &Server) -> Self {
         let login = format!("admin mysql -u root -S {}", server.socket().display());
-        Self::new(vec![
-            ("mysql --host db1 --user root -p", login),
-            ("db1", server.host()),
-        ])
+        Self::new(vec![("sudo mysql", login), ("db1", server.host())])
     }
 
     /// Returns lines that a user with a strict umask pastes into a shell on a host.
@@ -66,8 +63,13 @@ impl Site {
         assert_eq!(first_host.lines().count(), 6);
         let (preparations, job) = first_host.rsplit_once('\n').expect("commands");
         self.paste("web-1", preparations);
-        // A second attempt keeps the password that the server has.
-        self.paste("web-1", settings);
+
+        // A second attempt, here or on another host, neither shows nor changes the account's password.
+        for name in ["web-1", "web-2"] {
+            let again = self.on(name, &[settings, tables].join("\n")).run().code(0);
+            let screen = format!("{}{}", again.text(), again.stderr_text());
+            assert!(!screen.contains("Pw-1"), "{screen}");
+        }
 
         let [copy, refused] = recipe_in(PAGE, "Add the other hosts")[..] else {
             panic!("commands and their result are expected");
@@ -140,13 +142,13 @@ fn the_commands_work_with_a_password_policy_and_without_autocommit_on_mariadb() 
 fn the_commands_work_with_postgres() {
     let server = Postgres::start();
     let login = format!(
-        "admin {} -v ON_ERROR_STOP=1 -h {} -p {}",
+        "admin {} -U {SUPERUSER} -h {} -p {}",
         Postgres::program("psql").display(),
         server.place().display(),
         server.port()
     );
     let site = Site::new(vec![
-        ("psql --host db1", login),
+        ("sudo -u postgres psql", login),
         ("mysql://", inline_code(PAGE, "postgres://").to_owned()),
         ("db1", server.host()),
     ]);
@@ -165,7 +167,7 @@ fn the_set_up_of_staging_does_not_lock_production_out() {
     let staging = steps.join("\n").replace("jobs@db1/ops", place);
     site.paste(
         "staging",
-        &staging.replace("USER jobs", &format!("USER {user}")),
+        &staging.replace("EXISTS jobs", &format!("EXISTS {user}")),
     );
 
     for name in ["production", "staging"] {

@@ -10,6 +10,8 @@ use crate::support::host_names::may_name_hosts;
 /// The sizes in the picture, in pixels.
 const MARGIN: usize = 20;
 const LINE_HEIGHT: usize = 20;
+/// The fonts' characters are just under 8.5 pixels wide.
+const WIDTH_OF_TWO_COLUMNS: usize = 17;
 
 /// Returns what a terminal shows on the morning after a report has failed.
 fn status_after_a_failure() -> String {
@@ -42,8 +44,19 @@ fn hosts_with_a_stale_crontab() -> String {
     hosts.run().code(0).text().replace('\r', "")
 }
 
+/// Returns the length of a line without its colours, each of which ends in `m`.
+fn count_columns(line: &str) -> usize {
+    let colours = line.split('\x1b').skip(1);
+    let hidden: usize = colours
+        .filter_map(|rest| Some("\x1bm".len() + rest.find('m')?))
+        .sum();
+    line.chars().count() - hidden
+}
+
 /// Draws a terminal's text. Whatever has a colour in this one is trouble.
-fn drawn(text: &str, width: usize) -> String {
+fn drawn(text: &str) -> String {
+    let columns = text.lines().map(count_columns).max().unwrap_or_default();
+    let width = columns * WIDTH_OF_TWO_COLUMNS / 2 + 2 * MARGIN;
     let height = text.lines().count() * LINE_HEIGHT + 2 * MARGIN - LINE_HEIGHT / 4;
     let mut picture = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
@@ -80,7 +93,7 @@ fn the_picture_shows_what_status_prints() {
 
     let text = format!("$ dblock status\n{}", status_after_a_failure());
     assert!(text.contains("report: FAILING"), "{text}");
-    check(&root().join("docs/status.svg"), &drawn(&text, 1220));
+    check(&root().join("docs/status.svg"), &drawn(&text));
 }
 
 #[test]
@@ -91,5 +104,5 @@ fn the_picture_shows_what_hosts_prints() {
 
     let text = format!("$ dblock hosts\n{}", hosts_with_a_stale_crontab());
     assert!(text.contains("update the crontab on web-3"), "{text}");
-    check(&root().join("docs/hosts.svg"), &drawn(&text, 720));
+    check(&root().join("docs/hosts.svg"), &drawn(&text));
 }
