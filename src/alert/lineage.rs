@@ -30,8 +30,8 @@ impl Lineage {
         for state in &overview.schedules {
             let key = state.key.as_str();
             let mut seen = before.remove(key).unwrap_or_default();
-            if !seen.contains(&state.fingerprint) {
-                seen.push(state.fingerprint);
+            if !seen.contains(&state.fingerprint()) {
+                seen.push(state.fingerprint());
             }
             keep_last(&mut seen, room);
             self.0.insert(key.to_owned(), seen);
@@ -41,7 +41,7 @@ impl Lineage {
     pub(super) fn recognizes_store(&self, overview: &Overview) -> bool {
         overview.schedules.iter().any(|state| {
             let seen = self.0.get(state.key.as_str());
-            seen.is_some_and(|seen| seen.contains(&state.fingerprint))
+            seen.is_some_and(|seen| seen.contains(&state.fingerprint()))
         })
     }
 }

@@ -15,10 +15,11 @@ pub(crate) struct Coverage {
     /// The lines in the order in which they were replaced.
     #[serde(skip_serializing_if = "is_default")]
     pub lines: Vec<ReplacedLine>,
-    /// The token of the last success that these lines know of, or 0 if there are no lines. Earlier versions
-    /// and runs without `--every` succeed without updating them.
-    #[serde(skip_serializing_if = "is_default")]
-    pub token: u64,
+    /// The job's [fingerprint](super::Job::fingerprint) when these lines were last up to date, or 0 if there are
+    /// none. A run without `--every` succeeds without updating them. Versions up to 0.6.0 store a run's token
+    /// here, so their successes count like those of such a run.
+    #[serde(rename = "token", skip_serializing_if = "is_default")]
+    pub fingerprint: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub overrun: Option<Overrun>,
     #[serde(skip_serializing_if = "is_default")]

@@ -16,7 +16,7 @@ use super::runs::Runs;
 use super::stamp::Stamp;
 use super::timetable::{OverdueEdit, Timetable};
 use super::variants::Variants;
-use crate::lock::{Entry, Key};
+use crate::lock::{Entry, Key, Owner};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// What every version shows as the host of the last success after `dblock resolve`.
@@ -42,8 +42,6 @@ pub struct Job {
     pub(crate) roster: Roster,
     pub(crate) evidence: Evidence,
     pub(crate) progress: RunProgress,
-    /// A random number that changes with each success. Only a copy of this store has the same.
-    pub(crate) fingerprint: u32,
     /// Belongs to `format/`.
     pub(super) revision: u64,
 }
@@ -72,12 +70,10 @@ pub(crate) struct Done {
     pub success: Option<(String, StoreTime)>,
     /// The due time of the last success with `--every`. See [`Job::due_times_of_last_success`].
     pub due: Option<HostTime>,
-    /// The token of the last success, or else of the run that made the job known, or else 1.
-    pub token: u64,
     /// What a person has resolved since the last success.
     pub resolution: Option<Resolution>,
-    /// Whether the current change has set all this, even if to the same values.
-    pub(super) is_renewed: bool,
+    /// A random id, which every version replaces with each success or resolution. An unknown job has none.
+    pub(super) id: Option<Owner>,
 }
 
 /// What `dblock resolve` records. Like a success, it marks a due time as done.
@@ -129,7 +125,6 @@ impl Job {
             options: JobOptions::default(),
             done: Done {
                 since: now,
-                token: 1,
                 ..Done::default()
             },
             due_times: Vec::new(),
@@ -140,7 +135,6 @@ impl Job {
             roster: Roster::default(),
             evidence: Evidence::default(),
             progress: RunProgress::default(),
-            fingerprint: 0,
             revision: 0,
         }
     }
@@ -202,6 +196,12 @@ impl Job {
         self.done.success.as_ref().map(|(host, _)| host.as_str())
     }
 
+    /// Returns a random number that changes with each success or resolution. Only a copy of this store has
+    /// the same.
+    pub(crate) fn fingerprint(&self) -> u32 {
+        crc32fast::hash(self.done.id.as_ref().map_or("", Owner::as_str).as_bytes())
+    }
+
     /// Returns the time since [`Done::since`].
     pub(crate) fn time_since_done_or_created(&self) -> Duration {
         self.now.since(self.done.since)
@@ -233,8 +233,7 @@ impl Job {
         }
         if run.succeeded() || !self.is_known {
             self.done.since = self.now;
-            self.done.token = run.grant.token.0;
-            self.done.is_renewed = true;
+            self.done.id = Some(Owner::generate());
         }
         self.is_known = true;
     }
@@ -250,7 +249,7 @@ impl Job {
     ) {
         self.times.period = self.interval();
         self.done.since = since;
-        self.done.is_renewed = true;
+        self.done.id = Some(Owner::generate());
         self.done.resolution = Some(Resolution {
             by: by.to_owned(),
             reason: reason.to_owned(),

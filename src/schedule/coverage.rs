@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::decision::due::{DAY, Every, MINUTE, ScheduledStart};
 use super::missed::MISSED_MAX;
 use crate::lock::{Entry, to_millis};
-use crate::records::coverage::{Coverage, ReplacedLine};
+use crate::records::coverage::ReplacedLine;
 use crate::records::{Calendar, Job, Missed};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -17,19 +17,11 @@ use crate::system::moment::{HostTime, StoreTime};
 const MIN_TRACKING_TIME: Duration = DAY.saturating_mul(60);
 
 impl Job {
-    /// Brings the coverage up to date with a run that has yet to be recorded. Returns the gap that the run ends.
-    pub(super) fn update_coverage(
-        &mut self,
-        entry: &Entry,
-        start: &ScheduledStart,
-    ) -> Option<Missed> {
-        // With a wrong clock, the due time cannot be compared with any other.
-        if start.admission.skew != 0 {
-            return None;
-        }
-
+    /// Brings the coverage up to date with a run that has yet to be recorded. Adds the gap that the run ends.
+    /// Once the run is recorded, call [`Self::mark_lines_as_current`].
+    pub(super) fn update_coverage(&mut self, entry: &Entry, start: &ScheduledStart) {
         let mut lines = self.coverage.lines.clone();
-        if self.coverage.token != self.done.token {
+        if !self.are_lines_current() {
             // Some successes did not update this record, and only the last is known. So assume that every
             // due time before it had a success.
             for line in &mut lines {
@@ -38,14 +30,13 @@ impl Job {
         }
         lines.extend(self.line_replaced_by(start));
 
-        let mut gap = None;
-        let mut token = self.done.token;
         if entry.succeeded() {
-            gap = self
-                .apply_success_to_lines(&mut lines, &self.clamp_start_to_store_clock(start, entry));
+            let clamped = self.clamp_start_to_store_clock(start, entry);
+            if let Some(gap) = self.apply_success_to_lines(&mut lines, &clamped) {
+                self.gaps.add(gap);
+            }
             self.coverage.overrun = self.overrun_after(entry, start);
             self.coverage.long_run = self.long_run_after(entry);
-            token = entry.grant.token.0;
         } else if let Some(block) = &mut self.coverage.maintenance
             // The block may only have delayed this run, so it must not excuse the failure.
             && block.until > self.now.min(start.due_at.taken_as_store_time())
@@ -54,17 +45,28 @@ impl Job {
         }
 
         lines.retain(|line| line.is_tracked(self.now));
-        self.coverage.set_lines(lines, token);
-        gap
+        self.coverage.lines = lines;
+    }
+
+    /// Returns whether the replaced lines know of the last success.
+    pub(super) fn are_lines_current(&self) -> bool {
+        self.coverage.fingerprint == u64::from(self.fingerprint())
+    }
+
+    pub(super) fn mark_lines_as_current(&mut self) {
+        // Without lines, a success must not cost a write.
+        self.coverage.fingerprint = match self.coverage.lines[..] {
+            [] => 0,
+            _ => self.fingerprint().into(),
+        };
     }
 
     /// Stops tracking the job's stored line as a replaced one. A declaration has just brought it back,
     /// so its due times in between were never due.
     pub(super) fn forget_that_line_was_replaced(&mut self) {
         if let Some(calendar) = &self.times.calendar {
-            let mut lines = self.coverage.lines.clone();
+            let lines = &mut self.coverage.lines;
             lines.retain(|line| !line.has_fields_of(calendar));
-            self.coverage.set_lines(lines, self.coverage.token);
         }
     }
 
@@ -73,14 +75,14 @@ impl Job {
         let Some(calendar) = &other.times.calendar else {
             return;
         };
-        let mut lines = self.coverage.lines.clone();
+        let lines = &self.coverage.lines;
         let is_own = self.times.calendar.as_ref().map(Calendar::fields) == Some(calendar.fields());
         if is_own || lines.iter().any(|line| line.has_fields_of(calendar)) {
             return;
         }
 
-        lines.push(other.replaced_line(calendar));
-        self.coverage.set_lines(lines, self.done.token);
+        self.coverage.lines.push(other.replaced_line(calendar));
+        self.mark_lines_as_current();
     }
 
     fn replaced_line(&self, calendar: &Calendar) -> ReplacedLine {
@@ -182,14 +184,6 @@ fn is_in_gap(start: &ScheduledStart, gap: Missed) -> bool {
     gap.last.taken_as_host_time() > earliest && gap.first.taken_as_host_time() < latest
 }
 
-impl Coverage {
-    fn set_lines(&mut self, lines: Vec<ReplacedLine>, last_success: u64) {
-        // Without lines, a success must not cost a write.
-        self.token = if lines.is_empty() { 0 } else { last_success };
-        self.lines = lines;
-    }
-}
-
 impl ReplacedLine {
     fn calendar(&self) -> Option<Calendar> {
         let calendar = self.every.parse::<Calendar>().ok()?;
@@ -262,6 +256,7 @@ impl ReplacedLine {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::records::coverage::Coverage;
     use crate::schedule::fixtures::{TestKey, at, exited, lease, now, start_of_line};
 
     /// 4 January 1970 is a Sunday.
@@ -323,6 +318,47 @@ mod tests {
         key.record_unscheduled_run_end(&exited(&lease(99, 0), 0), now(minute(6, 5)));
         run(&mut key, WEEKDAYS, minute(8, 0));
         assert_eq!(gap(&key), Some((1, at(minute(7, 0)), at(minute(7, 0)))));
+    }
+
+    #[test]
+    fn a_success_that_the_record_has_not_seen_also_counts_after_a_failure() {
+        let mut key = with_two_lines(2..=8);
+        key.run(&start_of_line("web-1", WEEKDAYS, minute(9, 0)), 1);
+        key.record_unscheduled_run_end(&exited(&lease(99, 0), 0), now(minute(10, 5)));
+        for day in 11..=16 {
+            run(&mut key, WEEKDAYS, minute(day, 0));
+        }
+
+        let before = gap(&key);
+        run(&mut key, "0 2 * * 0", minute(17, 0));
+        assert_eq!(gap(&key), before);
+    }
+
+    #[test]
+    fn a_long_run_of_one_line_does_not_excuse_the_other() {
+        let mut key = TestKey::default();
+        for day in 1..=2 {
+            run(&mut key, "0 2 * * *", minute(day, 0));
+            run(&mut key, "45 2 * * *", minute(day, 45));
+        }
+        let start = key
+            .arrive(&start_of_line("web-1", "0 2 * * *", minute(3, 0)))
+            .start;
+        key.check_out(&lease(5, 44), 0, &start, minute(3, 44));
+
+        run(&mut key, "0 2 * * *", minute(4, 0));
+        run(&mut key, "45 2 * * *", minute(4, 45));
+        assert_eq!(gap(&key), Some((1, at(minute(3, 45)), at(minute(3, 45)))));
+    }
+
+    #[test]
+    fn a_resolution_is_no_success_that_the_lines_have_missed() {
+        let mut key = with_two_lines([2, 3]);
+        key.run(&start_of_line("web-1", WEEKDAYS, minute(4, 0)), 1);
+        key.resolve("ann", "", now(minute(4, 5))).expect("no run");
+
+        let job = key.state(minute(4, 6));
+        assert!(job.resolved_at().is_some() && job.are_lines_current());
     }
 
     #[test]

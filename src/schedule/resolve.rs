@@ -40,7 +40,13 @@ impl Job {
 
         start.trigger = Trigger::Forced;
         self.due_record_or_add(&start).is_done = true;
+
+        // Unlike a success, a resolution covers no due time of another line.
+        let were_lines_current = self.are_lines_current();
         self.count_resolution((by, reason), due, since, last_due);
+        if were_lines_current {
+            self.mark_lines_as_current();
+        }
         self.invalidate_check_ins();
         Ok(())
     }

@@ -6,7 +6,7 @@
 //! | `command` | the cron expression; empty for an interval |
 //! | `host` | the host of the last success; empty until there is one |
 //! | `acquired_at` | the end of the last success, or else when the row was made |
-//! | `token` | the token of the last success, or else of the run that made the row, or else 1 |
+//! | `owner_id` | a random id, new with each success or resolution |
 //! | `note` | the [`LastResult`], as JSON |
 //!
 //! After `dblock resolve`, the row looks like that of a success on the host `(resolved)`, because
@@ -30,8 +30,7 @@ pub(super) fn fill(job: &mut Job, row: &Row, rows: &Rows) {
     job.times.period = row.ttl;
     job.times.cron_expression.clone_from(&row.claimant.command);
     job.runs.result = read_note(row);
-    job.fingerprint = crc32fast::hash(row.grant.owner.as_str().as_bytes());
-    job.done.token = row.grant.token.0;
+    job.done.id = Some(row.grant.owner.clone());
     job.done.since = row.grant_time().unwrap_or(job.now).min(job.now);
 
     match row.claimant.host.as_str() {
@@ -50,9 +49,9 @@ pub(super) fn fill(job: &mut Job, row: &Row, rows: &Rows) {
 /// leaves the other columns as they were.
 pub(super) fn write(job: &Job, rows: &mut Rows, now: Now) {
     let stored = rows.remove(&SCHEDULE_SLOT);
-    let is_new_before_any_run = stored.is_none() && !job.done.is_renewed;
+    let is_new_before_any_run = stored.is_none() && job.done.id.is_none();
     let mut row = match stored {
-        Some(row) if !job.done.is_renewed => row,
+        Some(row) if job.done.id.as_ref() == Some(&row.grant.owner) => row,
         stored => new_row(job, stored.and_then(|row| row.claimant.note), now),
     };
 
@@ -68,8 +67,8 @@ fn new_row(job: &Job, note: Option<String>, now: Now) -> Row {
     let grant = Grant {
         key: job.key.clone(),
         slot: SCHEDULE_SLOT,
-        owner: Owner::generate(),
-        token: Token(job.done.token),
+        owner: job.done.id.clone().unwrap_or_else(Owner::generate),
+        token: Token(1),
     };
     let claimant = Claimant {
         host: job.success_or_resolution_host().unwrap_or_default().into(),
@@ -119,7 +118,6 @@ mod tests {
 
         let mut lease = before.clone();
         lease.grant.slot = 0;
-        lease.grant.token = Token(7);
         lease.claimant.host = "web-1".into();
         let holder = lease.into_holder(State::Held, Duration::ZERO, END);
         let run = Entry {
@@ -141,7 +139,6 @@ mod tests {
         let [before, after] = rows_around_run(0);
         assert_eq!(after.claimant.host, "web-1");
         assert_eq!(after.grant_time(), Some(END.store_time()));
-        assert_eq!(after.grant.token, Token(7));
         assert_ne!(after.grant.owner, before.grant.owner);
         assert_eq!(after.ttl, before.ttl);
         assert_eq!(after.claimant.command, "@hourly");

@@ -566,7 +566,7 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
             next: Moment::from_unix_millis(4),
             missed: Some(Missed::single(Moment::from_unix_millis(5))),
         }],
-        token: 6,
+        fingerprint: 6,
         overrun: Some(Overrun {
             count: 7,
             ended: Moment::from_unix_millis(8),
