@@ -5,6 +5,7 @@ mod history;
 mod history_tables;
 
 use std::cell::RefCell;
+use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -15,8 +16,10 @@ use super::queue::QueueStep;
 use super::{
     Acquired, Backend, End, Limits, Page, Released, Renewed, Result, Revive, StoreError, Swept,
 };
+use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, State, Ttl, Waiter,
+    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, State,
+    Token, Ttl, Waiter, is_state_slot, to_millis,
 };
 use crate::records::Mark;
 use crate::store::Declarations;
@@ -119,6 +122,27 @@ impl Tables {
     fn record(&mut self, entry: &Entry) {
         self.history.record(entry, self.memory.now.day);
     }
+
+    /// Applies a rule that may write records. Of a record, it keeps only what every real store does: the
+    /// owner id, the claimant and the TTL. A server chooses the token and the time itself.
+    fn amend<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now) -> T) -> T {
+        let now = self.memory.now;
+        let rows = self.memory.keys.entry(key.clone()).or_default();
+        let mut before = rows.clone();
+        let answer = rule(rows, now);
+
+        for (slot, row) in rows.iter_mut().filter(|(slot, _)| is_state_slot(**slot)) {
+            let mut kept = match before.remove(slot) {
+                Some(old) if old.grant == row.grant => old,
+                _ => Row::released(row.grant.clone(), Claimant::default(), now),
+            };
+            kept.grant.token = Token(1);
+            kept.claimant = mem::take(&mut row.claimant);
+            kept.ttl = Duration::from_millis(to_millis(row.ttl));
+            *row = kept;
+        }
+        answer
+    }
 }
 
 impl Locks for Connection {
@@ -149,9 +173,9 @@ impl Locks for Connection {
             if let Some(entry) = entry.filter(|_| self.writes_history) {
                 tables.record(entry);
             }
-            let now = tables.memory.now;
-            let rows = tables.memory.keys.entry(grant.key.clone()).or_default();
-            Ok(super::check_out::release(rows, grant, end, entry, now))
+            Ok(tables.amend(&grant.key, |rows, now| {
+                super::check_out::release(rows, grant, end, entry, now)
+            }))
         })
     }
 
@@ -241,7 +265,10 @@ impl Records for Connection {
         let answer = rule(&mut rows, now);
         // A rule that changes nothing is only a read.
         if rows != before {
-            self.write_tables(|tables| Ok(tables.memory.keys.insert(key.clone(), rows)))?;
+            self.write_tables(|tables| {
+                tables.amend(key, |stored, _| *stored = rows);
+                Ok(())
+            })?;
         }
         Ok(vec![answer])
     }
@@ -280,5 +307,31 @@ impl Admin for Connection {
 impl Link for Connection {
     fn needs_disconnect(&self) -> bool {
         false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::SCHEDULE_SLOT;
+
+    #[test]
+    fn a_record_keeps_neither_a_token_nor_a_time_of_the_clients_choice() {
+        let key = Key::from_store("k".into());
+        let grant = Grant {
+            key: key.clone(),
+            slot: SCHEDULE_SLOT,
+            owner: Owner::generate(),
+            token: Token(1),
+        };
+        let kept = Row::released(grant, Claimant::default(), Now::default());
+        let mut written = kept.clone();
+        written.grant.token = Token(7);
+        written.acquired_at = Some(8);
+        written.renewals = 9;
+
+        let mut tables = Tables::default();
+        tables.amend(&key, |rows, _| rows.insert(SCHEDULE_SLOT, written));
+        assert_eq!(tables.memory.keys[&key][&SCHEDULE_SLOT], kept);
     }
 }
