@@ -54,6 +54,7 @@ pub mod schedule {
 
     use crate::lock::{Grant, Key};
     use crate::records::Job;
+    pub use crate::records::fixtures::{describe_expected_job, save_generated_job};
     use crate::schedule::{CheckIn, Every, ScheduledStart, Stage};
     use crate::store::{Backend, StoreError};
     use crate::system::clock;

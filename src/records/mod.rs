@@ -10,6 +10,7 @@
 mod calendar;
 pub(crate) mod coverage;
 mod due_times;
+pub(crate) mod fixtures;
 mod format;
 mod gaps;
 mod job;

@@ -9,6 +9,7 @@ mod fixtures;
 mod helpers;
 mod histories;
 mod history;
+mod jobs;
 mod leases;
 mod lock_file;
 mod mysql;
@@ -31,6 +32,7 @@ use fixtures::zookeeper::OnZooKeeper;
 pub(super) use helpers::request;
 use histories::sampled_random_call_sequences_follow_the_rules;
 use history::*;
+use jobs::*;
 use leases::*;
 use outdated::*;
 use overlap::*;
@@ -134,6 +136,7 @@ macro_rules! contract {
                 revoked_lease_expires_and_is_taken_over,
                 only_a_lease_that_is_held_is_revoked,
                 a_schedule_keeps_the_last_success,
+                a_job_is_read_back_as_it_was_saved,
                 sampled_random_call_sequences_follow_the_rules,
             }
             tests! { $when, $setup::bare:
