@@ -345,6 +345,8 @@ mod tests {
             .arrive(&start_of_line("web-1", "0 2 * * *", minute(3, 0)))
             .start;
         key.check_out(&lease(5, 44), 0, &start, minute(3, 44));
+        // A lock file and a quorum report the run again with its release.
+        key.record_unscheduled_run_end(&exited(&lease(5, 44), 0), now(minute(3, 44)));
 
         run(&mut key, "0 2 * * *", minute(4, 0));
         run(&mut key, "45 2 * * *", minute(4, 45));
