@@ -318,9 +318,9 @@ impl Job {
 mod tests {
     use super::*;
     use crate::lock::Token;
-    use crate::schedule::Stage;
     use crate::schedule::decision::due::{HOUR, MINUTE};
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now, start};
+    use crate::schedule::{Stage, Trigger};
 
     fn without_records() -> Job {
         let mut key = TestKey::default();
