@@ -8,6 +8,7 @@ use super::read::expansion::expanded_arguments;
 use super::read::job_line::JobLine;
 use super::read::launch::Launch;
 use super::read::locked::{LockedCommand, calls_of_dblock};
+use super::read::percent;
 use super::read::table::{NameLookup, Table};
 use super::read::tested_days::has_date_test;
 use crate::cli::{CrontabFormat as Format, StoreArgs, parse_every};
@@ -15,15 +16,8 @@ use crate::lock::Key;
 use crate::records::Calendar;
 use crate::schedule::Every;
 use crate::script::skips::find_skip_hazards;
-use crate::script::steps::is_among;
+use crate::system::launchers::{changes_user_or_host, keeps_user_and_files};
 use crate::system::shell::quote;
-
-/// Behind these programs, dblock runs as another user or with other files, and cannot write a report for its caller.
-const CHANGE_USER_OR_HOST: &str = "chpst chroot doas docker gosu kubectl nsenter podman runuser \
-    setpriv ssh su su-exec sudo systemd-run";
-
-/// If one of these begins dblock's command, a missing report shows that dblock was not reached.
-const KEEP_USER_AND_FILES: &str = "chronic dblock env exec flock ionice nice nohup timeout";
 
 /// An entry that starts `dblock run` with a certain key.
 #[derive(Clone, Debug)]
@@ -122,11 +116,14 @@ impl KeyedEntry {
         let launchers = simple_commands(&job.tokens[..=locked.before.len()]).last()?;
         let is_out_of_reach = launchers
             .iter()
-            .any(|word| is_among(CHANGE_USER_OR_HOST, word.file_name()));
-        let first = launchers.iter().find(|word| !word.text.contains('='))?;
-        let has_unknown_launcher = !is_among(KEEP_USER_AND_FILES, first.file_name());
+            .any(|word| changes_user_or_host(word.file_name()));
+        let first = launchers
+            .iter()
+            .find(|word| !word.text.contains('='))?
+            .file_name();
+        let has_unknown_launcher = first != "dblock" && !keeps_user_and_files(first);
 
-        let (script, _) = split_at_percent(&command);
+        let script = percent::unescape(percent::split(&command).0);
         let hazards = find_skip_hazards(&["sh", "-c", &script], key.as_str());
 
         let every = locked.value("every");
@@ -172,9 +169,13 @@ impl KeyedEntry {
     pub(crate) fn script_and_input(&self, options: &[String]) -> (String, String) {
         let [mut line, rest] = self.around_options.clone();
         for word in options {
-            line += &format!(" {}", quote(word).replace('%', "\\%"));
+            line += &format!(" {}", percent::escape(&quote(word)));
         }
-        split_at_percent(&(line + &rest))
+        line += &rest;
+
+        let (command, input) = percent::split(&line);
+        let script = percent::unescape(command).replace(r"\\", r"\");
+        (script, percent::input(input))
     }
 }
 
@@ -206,38 +207,6 @@ fn without_date_test(job: &JobLine<'_>, command: &str) -> String {
         return command[locked.program.span.start..].to_owned();
     }
     command.to_owned()
-}
-
-/// Applies cron's rule: the first `%` ends the command, and further ones are the line ends of its input.
-/// A backslash protects a `%`, and in the command also another backslash.
-fn split_at_percent(line: &str) -> (String, String) {
-    let mut letters = line.chars();
-    let script = unescape_up_to_percent(&mut letters, &['%', '\\']);
-
-    let mut input = String::new();
-    while !letters.as_str().is_empty() {
-        input += &unescape_up_to_percent(&mut letters, &['%']);
-        input.push('\n');
-    }
-    (script, input)
-}
-
-fn unescape_up_to_percent(letters: &mut std::str::Chars<'_>, protected: &[char]) -> String {
-    let mut text = String::new();
-    while let Some(c) = letters.next() {
-        match c {
-            '%' => break,
-            '\\' => {
-                let next = letters.next();
-                if !next.is_some_and(|next| protected.contains(&next)) {
-                    text.push('\\');
-                }
-                text.extend(next);
-            }
-            _ => text.push(c),
-        }
-    }
-    text
 }
 
 #[cfg(test)]

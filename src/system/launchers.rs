@@ -65,6 +65,18 @@ pub(crate) static LAUNCHERS: [Launcher; 15] = [
 pub(crate) const PLAIN_LAUNCHERS: &str =
     "chrt env exec flock ionice nice nohup stdbuf taskset timeout";
 
+/// Returns whether a program is known to start its command as the same user, and with the same files.
+pub(crate) fn keeps_user_and_files(name: &str) -> bool {
+    name == "chronic" || is_among(PLAIN_LAUNCHERS, name)
+}
+
+/// Returns whether a program is known to start its command as another user, or with other files.
+pub(crate) fn changes_user_or_host(name: &str) -> bool {
+    let programs = "chpst chroot doas docker gosu kubectl nsenter podman runuser setpriv ssh su \
+        su-exec sudo systemd-run";
+    is_among(programs, name)
+}
+
 impl Launcher {
     /// Returns whether the word after an option is that option's value.
     pub(crate) fn takes_value(&self, option: &str) -> bool {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use super::arguments::parse_run_options;
 use super::comments::SKIP;
 use super::job_line::JobLine;
+use super::percent;
 use super::table::Table;
 use crate::crontab::note::LineNote;
 use crate::problem::problem;
@@ -52,7 +53,7 @@ pub(in crate::crontab) fn options_in_comment(
     let mut written = BTreeMap::new();
     for option in options {
         // A comment may have a `%` with or without its backslash.
-        let unescaped = option.text_without_cluster(text).replace("\\%", "%");
+        let unescaped = percent::unescape(&option.text_without_cluster(text));
         let escaped = job.escape_percent(&unescaped);
         written
             .entry(option.name)

@@ -1,6 +1,7 @@
 //! The line of one job: its time fields, its user, and the command that cron gives to the shell.
 
 use super::comments::{Marker, SKIP, SkipOwner};
+use super::percent;
 use super::variables::Variables;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
@@ -96,7 +97,7 @@ impl JobLine<'_> {
     pub(in crate::crontab) fn escape_percent(&self, text: &str) -> String {
         match self.format {
             Format::Busybox => text.to_owned(),
-            Format::User | Format::System => text.replace('%', "\\%"),
+            Format::User | Format::System => percent::escape(text),
         }
     }
 
@@ -210,7 +211,7 @@ fn read_command(
         return Ok((shell::tokenize(command).ok_or(unclosed)?, None));
     }
 
-    let (command, input) = text.split_at(first_percent(text).unwrap_or(text.len()));
+    let (command, input) = percent::split(text);
     let Some(tokens) = shell::tokenize(command) else {
         // Such a line works only under BusyBox. Taken whole, it goes on working there.
         return Ok((
@@ -220,18 +221,6 @@ fn read_command(
     };
     let cut = percent_cuts_a_word(command, &tokens, input).then_some("a word");
     Ok((tokens, cut))
-}
-
-/// Returns the position of the first `%` that no backslash protects.
-fn first_percent(text: &str) -> Option<usize> {
-    let mut is_escaped = false;
-    for (at, c) in text.char_indices() {
-        if c == '%' && !is_escaped {
-            return Some(at);
-        }
-        is_escaped = c == '\\' && !is_escaped;
-    }
-    None
 }
 
 /// Returns whether the `%` at the beginning of `input` stands within a word, as in `date +%F`.

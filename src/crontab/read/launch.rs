@@ -12,7 +12,7 @@ use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;
 use crate::script::shell::ShellToken;
 use crate::script::steps::is_among;
-use crate::system::launchers::PLAIN_LAUNCHERS;
+use crate::system::launchers::keeps_user_and_files;
 
 /// The beginnings of the variables from which dblock takes settings.
 const SETTINGS: [&str; 7] = [
@@ -219,8 +219,7 @@ pub(super) fn may_change_settings(before: &[ShellToken]) -> bool {
 
 fn keeps_settings(command: &[ShellToken]) -> bool {
     let name = command[0].file_name();
-    let is_harmless_program = (is_among("cd chronic sleep", name)
-        || is_among(PLAIN_LAUNCHERS, name))
+    let is_harmless_program = (is_among("cd sleep", name) || keeps_user_and_files(name))
         && !command.iter().any(changes_user_or_variables);
     is_harmless_program || TestedDays::from_test(command).is_some()
 }

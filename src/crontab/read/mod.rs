@@ -3,6 +3,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
+//! | `percent.rs` | what a `%` in that line means |
 //! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
 //! | `tested_days.rs`, `dated_job.rs` | a test of the date; a command that begins with one |
@@ -27,6 +28,7 @@ pub(super) mod launch;
 pub(super) mod locked;
 pub(super) mod naming;
 pub(super) mod passwords;
+pub(super) mod percent;
 pub(super) mod scheduled;
 pub(super) mod table;
 pub(super) mod tested_days;

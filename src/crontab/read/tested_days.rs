@@ -4,6 +4,7 @@
 //! more often and test the date. `--every` can name those days.
 
 use super::command::simple_commands;
+use super::percent;
 use crate::script::shell::{self, ShellToken};
 use crate::script::steps::{DEPTH_MAX, ShellStep, is_among, parse_shell_call, parse_steps};
 
@@ -128,7 +129,7 @@ impl DateCall {
             None => word.text.strip_prefix('`')?.strip_suffix('`')?,
         };
 
-        let tokens = shell::tokenize(&script.replace("\\%", "%"))?;
+        let tokens = shell::tokenize(&percent::unescape(script))?;
         let (program, arguments) = tokens.split_first()?;
         if program.is_assignment() || program.file_name() != "date" {
             return None;

@@ -17,6 +17,7 @@ use crate::crontab::read::command;
 use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
 use crate::crontab::read::job_line::{COMMAND_MAX, JobLine};
 use crate::crontab::read::locked::{LockedCommand, mentions_dblock};
+use crate::crontab::read::percent;
 use crate::crontab::read::scheduled::{ScheduledLine, scheduled_lines_by_job, times_of};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
@@ -516,7 +517,7 @@ fn command_without_dblock(job: &JobLine<'_>, locked: &LockedCommand<'_>) -> Stri
         .directive
         .is_some_and(|text| text.contains("--on-success"));
     if !comment_has_hook && let Some(hook) = locked.value("on-success") {
-        let hook = job.escape_percent(&hook.replace("\\%", "%"));
+        let hook = job.escape_percent(&percent::unescape(hook));
         command = command::join_with_and(&command, &hook);
     }
     restore_date_test(job, locked, command)

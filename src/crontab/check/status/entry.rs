@@ -8,6 +8,7 @@ use crate::crontab::read::command::are_plain_words;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::LockedCommand;
 use crate::crontab::read::passwords::without_piped_password;
+use crate::crontab::read::percent;
 use crate::masking::without_likely_passwords;
 use crate::script::nesting::{has_work, starts_one_of};
 use crate::script::roles::{FILTERS, is_test};
@@ -129,7 +130,7 @@ fn script_in_foreground(text: &str, tokens: &[ShellToken]) -> String {
 
 fn is_safe_with_pipefail(pipeline: &Pipeline<'_>, script: &str) -> bool {
     // The `echo` of dash expands sequences such as `\n`, and that of bash does not.
-    let has_escape = script.replace("\\%", "").contains('\\');
+    let has_escape = percent::unescape(script).contains('\\');
     !starts_one_of(pipeline.tokens, PIPE_BREAKERS)
         && !starts_one_of(pipeline.tokens, &FILTERS.join(" "))
         && !has_escape
