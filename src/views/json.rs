@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::endings::full_end_reason;
 use crate::lock::{
@@ -189,10 +189,43 @@ pub(crate) struct AcquiredReport<'a> {
     pub remaining_ms: u64,
 }
 
+/// What has become of a run, for `--report` and the hooks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "&str", from = "String")]
+pub(crate) enum RunOutcome {
+    Busy,
+    Served,
+    OutOfTries,
+    Overtaken,
+    /// Also for a run that a signal or an error has ended before its grant.
+    Ended(Ending),
+}
+
+impl From<RunOutcome> for &'static str {
+    fn from(outcome: RunOutcome) -> Self {
+        match outcome {
+            RunOutcome::Busy => "busy",
+            RunOutcome::Served => "served",
+            RunOutcome::OutOfTries => "out-of-tries",
+            RunOutcome::Overtaken => "overtaken",
+            RunOutcome::Ended(ending) => ending.as_str(),
+        }
+    }
+}
+
+impl From<String> for RunOutcome {
+    fn from(name: String) -> Self {
+        [Self::Busy, Self::Served, Self::OutOfTries, Self::Overtaken]
+            .into_iter()
+            .find(|outcome| <&str>::from(*outcome) == name)
+            .unwrap_or(Self::Ended(Ending::from_store(&name)))
+    }
+}
+
 /// The object that `run --report` writes. Without a grant, the grant's fields are `None`.
 #[derive(Debug, Serialize)]
 pub(crate) struct RunReport<'a> {
-    pub outcome: &'static str,
+    pub outcome: RunOutcome,
     /// dblock's exit status; `None` if it died of a signal.
     pub status: Option<u8>,
     /// The signal that dblock died of.

@@ -16,6 +16,6 @@ pub(crate) mod watch;
 
 pub(crate) use history::history_table;
 pub(crate) use json::{
-    AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
+    AcquiredReport, Details, DueTimes, HistoryRow, RunOutcome, RunReport, SkipsRow, StatusRow,
 };
 pub(crate) use tables::{JOBS_LISTED, config_table, render_findings};

@@ -10,10 +10,11 @@ use serde::Deserialize;
 use crate::cli::RerunArgs;
 use crate::crontab::KeyedEntry;
 use crate::exit::{Exit, Status};
-use crate::lock::Key;
+use crate::lock::{Ending, Key};
 use crate::output::text::sanitize;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
+use crate::views::RunOutcome;
 
 /// The name of the report. `dblock run` creates a file of this name before it asks for the lock.
 pub(in crate::commands) const RERUN_REPORT: &str = "dblock-rerun.json";
@@ -26,7 +27,7 @@ pub(super) struct ReportFile {
 /// The fields of `--report` that are needed here.
 #[derive(Deserialize)]
 struct Report {
-    outcome: String,
+    outcome: RunOutcome,
     status: Option<u8>,
     signal: Option<i32>,
     /// `None` if the run has not got the lock.
@@ -135,18 +136,22 @@ fn judge_report(key: &Key, args: &RerunArgs, report: &Report, output: &str) -> (
         _ => String::new(),
     };
 
-    match (&*report.outcome, report.token) {
-        ("served", _) if !args.force => (format!("nothing ran{reason}"), Exit::SUCCESS),
+    match (report.outcome, report.token) {
+        (RunOutcome::Served, _) if !args.force => (format!("nothing ran{reason}"), Exit::SUCCESS),
+        (RunOutcome::Ended(ending), Some(_)) => match ending {
+            Ending::Exited if ended == Ended::Exited(0) => (format!("\"{key}\" succeeded"), exit),
+            Ending::Exited | Ending::Signaled => {
+                (format!("\"{key}\" has run, and {ended}{reason}"), exit)
+            }
+            _ => (
+                format!("\"{key}\" did not succeed ({}){reason}", ending.as_str()),
+                never_zero(exit, Status::Internal),
+            ),
+        },
         // The entry may have `--busy-exit 0`.
-        (_, None) => (
+        _ => (
             format!("\"{key}\" did not run{reason}"),
             never_zero(exit, Status::Busy),
-        ),
-        ("exited", _) if ended == Ended::Exited(0) => (format!("\"{key}\" succeeded"), exit),
-        ("exited" | "signaled", _) => (format!("\"{key}\" has run, and {ended}{reason}"), exit),
-        (outcome, _) => (
-            format!("\"{key}\" did not succeed ({outcome}){reason}"),
-            never_zero(exit, Status::Internal),
         ),
     }
 }

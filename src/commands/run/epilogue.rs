@@ -15,14 +15,14 @@ use crate::commands::rerun::RERUN_REPORT;
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
-use crate::lock::{Holder, Key, to_millis};
+use crate::lock::{Ending, Holder, Key, to_millis};
 use crate::masking::shown_command;
 use crate::output::{self, Console};
 use crate::schedule::ScheduledStart;
 use crate::system::clock;
 use crate::system::files::expand_home;
 use crate::system::signals::Sig;
-use crate::views::{DueTimes, RunReport, StatusRow};
+use crate::views::{DueTimes, RunOutcome, RunReport, StatusRow};
 
 pub(super) struct Epilogue {
     pub key: Key,
@@ -64,13 +64,13 @@ impl Epilogue {
         let exit = refused.print(console);
 
         let (outcome, hook) = match refused.kind {
-            RefusalKind::Busy | RefusalKind::Excused => ("busy", Some(Hook::Busy)),
-            RefusalKind::Served | RefusalKind::Dropped => ("served", None),
-            RefusalKind::OutOfTries { .. } => ("out-of-tries", None),
-            RefusalKind::Overtaken => ("overtaken", None),
-            RefusalKind::Interrupted => ("interrupted", None),
-            RefusalKind::Error => ("error", Some(Hook::Failure)),
-            RefusalKind::ErrorAfterHook => ("error", None),
+            RefusalKind::Busy | RefusalKind::Excused => (RunOutcome::Busy, Some(Hook::Busy)),
+            RefusalKind::Served | RefusalKind::Dropped => (RunOutcome::Served, None),
+            RefusalKind::OutOfTries { .. } => (RunOutcome::OutOfTries, None),
+            RefusalKind::Overtaken => (RunOutcome::Overtaken, None),
+            RefusalKind::Interrupted => (RunOutcome::Ended(Ending::Interrupted), None),
+            RefusalKind::Error => (RunOutcome::Ended(Ending::Error), Some(Hook::Failure)),
+            RefusalKind::ErrorAfterHook => (RunOutcome::Ended(Ending::Error), None),
         };
         let holder = refused.holder.as_deref();
         let report = RunReport {
@@ -100,7 +100,7 @@ impl Epilogue {
         }
 
         let call = HookCall {
-            outcome,
+            outcome: outcome.into(),
             reason: report.reason.as_deref(),
             variables,
         };

@@ -13,7 +13,7 @@ use crate::lock::{Grant, to_millis};
 use crate::output::{self, Console};
 use crate::system::clock;
 use crate::system::processes::Ended;
-use crate::views::{DueTimes, RunReport};
+use crate::views::{DueTimes, RunOutcome, RunReport};
 use anyhow::Error;
 use std::time::Duration;
 
@@ -113,7 +113,7 @@ struct FinishedRun<'a> {
 impl FinishedRun<'_> {
     fn write_report(&self, result: &RunResult) {
         let report = RunReport {
-            outcome: result.ending.as_str(),
+            outcome: RunOutcome::Ended(result.ending),
             status: result.exit.status(),
             signal: result.exit.signal(),
             key: &self.grant.key,
