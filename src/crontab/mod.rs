@@ -49,7 +49,7 @@ pub(crate) use read::scheduled::{
 };
 pub(crate) use read::table::{NameLookup, Table};
 pub(crate) use read::tested_days::has_date_test;
-pub(crate) use rerun::{KeyedEntry, entries_with_key, without_unreadable_lines};
+pub(crate) use rerun::{Cron, KeyedEntry, entries_with_key, without_unreadable_lines};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::keys::lines_with_generated_key;
 pub(crate) use write::remedies::Placement;

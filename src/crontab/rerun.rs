@@ -19,6 +19,13 @@ use crate::script::skips::find_skip_hazards;
 use crate::system::launchers::{changes_user_or_host, keeps_user_and_files};
 use crate::system::shell::quote;
 
+/// The cron programs whose entries can be run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cron {
+    Debian,
+    Cronie,
+}
+
 /// An entry that starts `dblock run` with a certain key.
 #[derive(Clone, Debug)]
 pub(crate) struct KeyedEntry {
@@ -156,9 +163,9 @@ impl KeyedEntry {
     }
 
     /// Returns whether two entries do the same, whatever their times and their users.
-    pub(crate) fn runs_like(&self, other: &Self) -> bool {
+    pub(crate) fn runs_like(&self, other: &Self, cron: Cron) -> bool {
         let script_and_input = |entry: &Self| {
-            let (script, input) = entry.script_and_input(&[]);
+            let (script, input) = entry.script_and_input(cron, &[]);
             (script.trim_end().to_owned(), input)
         };
         self.variables_digest == other.variables_digest
@@ -166,7 +173,7 @@ impl KeyedEntry {
     }
 
     /// Returns what cron would give to the shell and to its standard input, if `run` also had these options.
-    pub(crate) fn script_and_input(&self, options: &[String]) -> (String, String) {
+    pub(crate) fn script_and_input(&self, cron: Cron, options: &[String]) -> (String, String) {
         let [mut line, rest] = self.around_options.clone();
         for word in options {
             line += &format!(" {}", percent::escape(&quote(word)));
@@ -174,7 +181,10 @@ impl KeyedEntry {
         line += &rest;
 
         let (command, input) = percent::split(&line);
-        let script = percent::unescape(command).replace(r"\\", r"\");
+        let script = match cron {
+            Cron::Debian => percent::unescape(command).replace(r"\\", r"\"),
+            Cron::Cronie => percent::unescape(command),
+        };
         (script, percent::input(input))
     }
 }
@@ -255,7 +265,7 @@ mod tests {
                 "sleep 5; dblock run X  -k k job --trigger x",
             ),
         ] {
-            let (found, _) = entry(command).script_and_input(&["X".to_owned()]);
+            let (found, _) = entry(command).script_and_input(Cron::Debian, &["X".to_owned()]);
             assert_eq!(found, script);
         }
     }
@@ -263,9 +273,23 @@ mod tests {
     #[test]
     fn a_percent_sign_in_an_added_option_stays_text() {
         let options = ["50% 'sure'".to_owned()];
-        let (script, input) = entry(r"dblock run -k k job a\%b %x%y\%z").script_and_input(&options);
+        let (script, input) =
+            entry(r"dblock run -k k job a\%b %x%y\%z").script_and_input(Cron::Debian, &options);
         assert_eq!(script, r"dblock run '50% '\''sure'\''' -k k job a%b ");
         assert_eq!(input, "x\ny%z\n");
+    }
+
+    #[test]
+    fn only_debians_cron_makes_one_backslash_of_two() {
+        let entry = entry(r"dblock run -k k job a\\b c\d \\\% \\%e\\f");
+        let scripts = [Cron::Debian, Cron::Cronie].map(|cron| entry.script_and_input(cron, &[]));
+        let expected = [r"a\b c\d \% \", r"a\\b c\d \\% \\"].map(|words| {
+            (
+                format!("dblock run -k k job {words}"),
+                "e\\\\f\n".to_owned(),
+            )
+        });
+        assert_eq!(scripts, expected);
     }
 
     #[test]
@@ -279,7 +303,10 @@ mod tests {
         let text = "@daily dblock run -k k job\nMAILTO=x\n@reboot sleep $RANDOM && dblock run -k k job\n\
                     @daily dblock run -k k job 2\nSTAGE=test\n@daily dblock run -k k job\n";
         let all = entries(text);
-        let are_alike = Vec::from_iter(all.iter().map(|other| all[0].runs_like(other)));
+        let are_alike = Vec::from_iter(
+            all.iter()
+                .map(|other| all[0].runs_like(other, Cron::Debian)),
+        );
         assert_eq!(are_alike, [true, true, false, false]);
     }
 

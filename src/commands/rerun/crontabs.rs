@@ -12,18 +12,13 @@ use nix::unistd::{User, geteuid};
 use crate::commands::crontab::input::Input;
 use crate::commands::crontab::machine::Account;
 use crate::commands::crontab::target::Target;
+use crate::crontab::Cron;
 
 /// The suffixes of the files in `/etc/cron.d` that cronie leaves out.
 const IGNORED_BY_CRONIE: [&str; 5] = ["~", ".rpmsave", ".rpmorig", ".rpmnew", ".cfsaved"];
 
 /// How many lines Debian's crontab(1) puts before a user's own, and does not list.
 const HEADER_LINES: usize = 3;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cron {
-    Debian,
-    Cronie,
-}
 
 pub(super) struct Crontab {
     /// Its path, or whose it is.

@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::crontabs::Cron;
 use super::environment::variables_of;
 use super::search::Found;
+use crate::crontab::Cron;
 use crate::records::Calendar;
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::HostTime;

@@ -93,7 +93,7 @@ fn start(found: &Found, options: &[String]) -> Result<(Pid, Output), Error> {
     let shell = variables.iter().rfind(|(name, _)| *name == "SHELL");
     let shell = shell.map_or(OsStr::new(""), |(_, path)| path);
 
-    let (script, input) = found.entry.script_and_input(options);
+    let (script, input) = found.entry.script_and_input(found.cron, options);
     let script = OsString::from_vec(found.crontab.input.encode(&script)?);
     let mut stdin = File::from(memfd_create("input", MFdFlags::MFD_CLOEXEC)?);
     stdin.write_all(&found.crontab.input.encode(&input)?)?;

@@ -6,27 +6,35 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use anyhow::Error;
 
-use super::crontabs::{Cron, account_of};
+use super::crontabs::account_of;
 use super::search::Found;
+use crate::crontab::{Cron, SYSTEM_PATH};
 use crate::system::processes;
 
 /// Cron reads these through pam_env(8).
 const PAM_FILES: [&str; 2] = ["/etc/environment", "/etc/default/locale"];
 
+/// systemd gives these variables to cronie, which passes them on.
+const LOCALE_FILE: &str = "/etc/locale.conf";
+
+/// That of cronie 1.7. Older versions have only the first two directories.
+const CRONIE_PATH: &str = "/usr/bin:/bin:/usr/sbin:/sbin";
+
 /// Returns the whole environment of an entry. Of two values for one name, the later counts.
 pub(super) fn variables_of(found: &Found) -> Result<Vec<(String, OsString)>, Error> {
-    let mut variables = Vec::new();
-    for file in PAM_FILES {
-        let bytes = fs::read(file).unwrap_or_default();
-        variables.extend(parse_pam_file(&String::from_utf8_lossy(&bytes)));
+    let mut variables: Vec<_> = PAM_FILES.into_iter().flat_map(read_variables).collect();
+    if found.cron == Cron::Cronie {
+        variables.extend(read_variables(LOCALE_FILE));
     }
 
-    let mut own = Vec::new();
-    if inherits_path()
-        && let Some((_, path)) = variables.iter().rfind(|(name, _)| name == "PATH")
-    {
-        own.push(("PATH", path.clone()));
-    }
+    let path_from_pam = variables.iter().rfind(|(name, _)| name == "PATH");
+    let path = match (found.cron, inherits_path()) {
+        (Cron::Debian, false) => None,
+        (Cron::Debian, true) => path_from_pam.map(|(_, path)| path.clone()),
+        (Cron::Cronie, false) => Some(CRONIE_PATH.into()),
+        (Cron::Cronie, true) => Some(SYSTEM_PATH.into()),
+    };
+    let mut own = Vec::from_iter(path.map(|path| ("PATH", path)));
     for (name, value) in &found.entry.variables {
         // Debian's cron removes trailing blanks even from a value in quotes.
         let value = match found.cron {
@@ -46,7 +54,8 @@ pub(super) fn variables_of(found: &Found) -> Result<Vec<(String, OsString)>, Err
     Ok(variables)
 }
 
-/// Returns whether cron leaves `PATH` to `/etc/environment`, as Ubuntu's does with its option `-P`.
+/// Returns whether cron has the option `-P`. Ubuntu's then leaves `PATH` to `/etc/environment`, and cronie passes
+/// on its own.
 fn inherits_path() -> bool {
     let Some(daemon) = processes::running_crond() else {
         return false;
@@ -55,9 +64,10 @@ fn inherits_path() -> bool {
     arguments.split(|byte| *byte == 0).any(|word| word == b"-P")
 }
 
-fn parse_pam_file(text: &str) -> Vec<(String, OsString)> {
+fn read_variables(file: &str) -> Vec<(String, OsString)> {
+    let bytes = fs::read(file).unwrap_or_default();
     let mut variables = Vec::new();
-    for line in text.lines() {
+    for line in String::from_utf8_lossy(&bytes).lines() {
         let line = line.split('#').next().unwrap_or_default().trim_start();
         let line = line.strip_prefix("export ").unwrap_or(line);
         if let Some((name, value)) = line.split_once('=')

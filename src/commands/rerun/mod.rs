@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `crontabs.rs` | the crontabs that cron obeys, as far as the caller may read them |
 //! | `search.rs` | the one entry with the key, or why there is none |
-//! | `environment.rs` | the variables that cron would give to it |
+//! | `environment.rs`, `umask.rs` | the variables and the umask that cron would give to it |
 //! | `forecast.rs` | whether the store expects the job to start |
 //! | `due_day.rs`, `question.rs` | the day that the run counts for; the question if that is an earlier one |
 //! | `entry_run.rs` | starting it, and passing on its output and the caller's signals |
@@ -18,9 +18,11 @@ mod forecast;
 mod question;
 mod report;
 mod search;
+mod umask;
 
 use anyhow::{Context as _, Error};
 use clap::ValueEnum as _;
+use nix::sys::stat;
 use nix::unistd::geteuid;
 
 use self::due_day::DueDay;
@@ -30,6 +32,7 @@ pub(super) use self::report::RERUN_REPORT;
 use self::report::ReportFile;
 use self::search::Found;
 pub(super) use self::search::finds_own_entry;
+use self::umask::umask_of_job;
 use super::crontab::as_cron::become_user;
 use super::session::Session;
 use crate::cli::{RerunArgs, TriggerArg};
@@ -47,6 +50,9 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
     if args.dry_run {
         output::print(&format!("{description}\n"))?;
     }
+
+    // The line inherits it.
+    stat::umask(umask_of_job(found.cron, &found.user));
 
     // From here on, nothing has more rights than the job: its user controls the settings and the report.
     let person = config::person(&[], None).user;

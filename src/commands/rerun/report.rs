@@ -40,7 +40,7 @@ impl ReportFile {
         // The caller's TMPDIR may be closed to the entry's user.
         let directory = Path::new("/tmp").join(format!("dblock-{}", uuid::Uuid::new_v4()));
         DirBuilder::new().mode(0o700).create(&directory)?;
-        // The caller's umask may have taken away the owner's rights.
+        // The umask may have taken away the owner's rights.
         fs::set_permissions(&directory, Permissions::from_mode(0o700))?;
         Ok(Self { directory })
     }

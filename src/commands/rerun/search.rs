@@ -6,13 +6,13 @@ use std::rc::Rc;
 use anyhow::Error;
 use nix::unistd::{User, geteuid};
 
-use super::crontabs::{Cron, Crontab, account_of};
+use super::crontabs::{Crontab, account_of};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::commands::crontab::busybox::has_busybox;
 use crate::commands::crontab::machine::Machine;
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError, Sources};
-use crate::crontab::{self, CronHost as _, KeyedEntry, Table};
+use crate::crontab::{self, Cron, CronHost as _, KeyedEntry, Table};
 use crate::lock::Key;
 use crate::masking::shown_command;
 use crate::output;
@@ -61,18 +61,22 @@ pub(super) fn find(key: &Key) -> Result<Found, Missing> {
     }
 
     let (mut all, unreadable) = entries_with_key(key);
-    // A plain lock under a scheduled job's key is another command that must not overlap with the job.
-    if all.iter().any(|found| found.entry.is_scheduled) {
-        all.retain(|found| found.entry.is_scheduled);
-    }
+    // A plain lock under a scheduled job's key is another command that must not overlap with the job. But another
+    // user's job may be in another store, and must not stand in for this user's entry.
+    let users_with_job: Vec<_> = all
+        .iter()
+        .filter(|found| found.entry.is_scheduled)
+        .map(|found| found.user.uid)
+        .collect();
+    all.retain(|found| found.entry.is_scheduled || !users_with_job.contains(&found.user.uid));
 
     // Of equal entries the first is kept, and one for `@reboot` would not show the day of an interval's run.
     all.sort_by_key(|found| found.entry.times.is_none());
     let mut distinct: Vec<Found> = Vec::new();
     for found in all {
-        let is_known = distinct
-            .iter()
-            .any(|it| it.user.uid == found.user.uid && it.entry.runs_like(&found.entry));
+        let is_known = distinct.iter().any(|it| {
+            it.user.uid == found.user.uid && it.entry.runs_like(&found.entry, found.cron)
+        });
         if !is_known {
             distinct.push(found);
         }

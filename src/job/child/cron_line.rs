@@ -5,14 +5,13 @@ use std::fs::File;
 use std::io::{self, PipeWriter};
 use std::os::unix::process::CommandExt as _;
 
-use nix::sys::stat::{Mode, umask};
 use nix::unistd::{Pid, setsid};
 
 use super::launch::build_command;
 use crate::system::{origin, signals};
 
-/// Starts `shell -c script` in a new session, with only these variables, and with the umask and the signal
-/// handling that a job of cron has.
+/// Starts `shell -c script` in a new session, with only these variables, and with the signal handling
+/// that a job of cron has.
 #[expect(unsafe_code, reason = "the child sets itself up before exec")]
 pub(crate) fn start_like_cron(
     shell: &OsStr,
@@ -31,11 +30,10 @@ pub(crate) fn start_like_cron(
         .stdout(output.try_clone()?)
         .stderr(output);
 
-    // SAFETY: setsid, umask, setrlimit, sigaction and sigprocmask are async-signal-safe.
+    // SAFETY: setsid, setrlimit, sigaction and sigprocmask are async-signal-safe.
     unsafe {
         command.pre_exec(|| {
             setsid()?;
-            umask(Mode::S_IWGRP | Mode::S_IWOTH);
             origin::restore_signals_and_core_limit()?;
             signals::reset_all()
         });

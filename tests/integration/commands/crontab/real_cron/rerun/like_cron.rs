@@ -1,4 +1,4 @@
-//! A job cannot tell `dblock rerun` from Debian's cron.
+//! A job cannot tell `dblock rerun` from cron.
 
 use super::super::{LIMIT, Site};
 use crate::support::wait;
@@ -80,6 +80,10 @@ fn slow_twenty_forms_of_entry_get_the_same_user_arguments_directory_variables_an
     let pam = "FROM_PAM=environment\nexport PROXY=\"a b\" # remark\nPATH=/usr/sbin:/usr/bin:/bin\n";
     site.host.write("/etc/environment", pam);
     site.host.write("/etc/default/locale", "LANG=C.UTF-8\n");
+    site.run(
+        "echo session optional pam_umask.so umask=007 >>/etc/pam.d/common-session-noninteractive",
+    )
+    .code(0);
 
     let mut keys = Vec::new();
     site.install("deploy", &crontab(USER_CRONTAB, &mut keys));
@@ -118,4 +122,45 @@ fn slow_twenty_forms_of_entry_get_the_same_user_arguments_directory_variables_an
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));
+}
+
+#[test]
+fn the_umask_is_that_of_crons_pam_session() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.install("deploy", "DAILY dblock run --key k -- sh -c umask\n");
+    site.host
+        .write("/etc/login.defs", "#UMASK 0\nUMASK\t\t077\n");
+    let service = "@include cron-session\n#session optional pam_umask.so umask=0\n";
+    site.host.write("/etc/pam.d/cron", service);
+
+    for (session, umask) in [
+        ("session required pam_unix.so", "0022"),
+        ("session include cron-session", "0022"),
+        ("session optional pam_umask.so", "0077"),
+        ("-session [default=ok] pam_umask.so usergroups", "0007"),
+        ("session optional pam_umask.so umask=027 # hardened", "0027"),
+    ] {
+        site.host.write("/etc/pam.d/cron-session", session);
+        site.run("umask 0; dblock rerun k")
+            .stdout(format!("{umask}\n"));
+    }
+    site.run("usermod -c ,,,,umask=037 deploy; dblock rerun k")
+        .stdout("0037\n");
+}
+
+#[test]
+fn under_cronie_a_job_gets_its_backslashes_the_systems_language_and_sbin() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.host.write("/usr/sbin/crond", "#!/bin/sh\n");
+    site.host
+        .write("/etc/locale.conf", "LANG=\"en_DK.UTF-8\"\n");
+    let entry = r#"DAILY dblock run --key k -- printf '\%s ' App\\Job "$LANG" "$PATH""#;
+    site.install_file("/var/spool/cron/deploy", &format!("{entry}\n"));
+
+    site.run("dblock rerun k")
+        .stdout(r"App\Job en_DK.UTF-8 /usr/bin:/bin:/usr/sbin:/sbin ");
 }

@@ -100,6 +100,19 @@ DAILY RUN --key dated -- sh -c '[ "$(date +\%u)" = 1 ] && job dated'
 }
 
 #[test]
+fn another_users_scheduled_job_does_not_stand_in_for_a_plain_lock() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.install_file("/etc/cron.d/app", "DAILY root dblock run --key k -- job\n");
+    site.install("deploy", "DAILY RUN --key k -- job\n");
+
+    let refused = site.run("dblock rerun k").code(78);
+    refused.says(&["/etc/cron.d/app", "deploy's crontab"]);
+    assert_eq!(site.count_runs(), 0);
+}
+
+#[test]
 fn a_key_that_is_not_here_gets_the_names_of_its_hosts() {
     let Some(site) = Site::for_reruns() else {
         return;
