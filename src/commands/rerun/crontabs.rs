@@ -40,19 +40,23 @@ impl Crontab {
 }
 
 impl Cron {
-    /// Returns the crontabs that the caller may read. Only root sees those of other users.
-    pub(super) fn crontabs(self) -> Vec<Crontab> {
-        let mut crontabs = if geteuid().is_root() {
+    /// Returns the users' crontabs that the caller may read. Only root sees those of other users.
+    pub(super) fn user_crontabs(self) -> Vec<Crontab> {
+        if geteuid().is_root() {
             self.crontabs_of_all_users()
         } else {
             Vec::from_iter(own_crontab())
-        };
+        }
+    }
 
+    pub(super) fn system_crontabs(self) -> Vec<Crontab> {
         let mut paths = files_in("/etc/cron.d");
         paths.retain(|path| self.accepts_name(path));
         paths.insert(0, "/etc/crontab".into());
-        crontabs.extend(paths.iter().filter_map(|path| self.system_crontab(path)));
-        crontabs
+        paths
+            .iter()
+            .filter_map(|path| self.system_crontab(path))
+            .collect()
     }
 
     fn crontabs_of_all_users(self) -> Vec<Crontab> {

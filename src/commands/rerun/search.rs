@@ -52,6 +52,14 @@ impl Found {
 }
 
 pub(super) fn find(key: &Key) -> Result<Found, Missing> {
+    find_among(key, |cron| {
+        let mut crontabs = cron.user_crontabs();
+        crontabs.extend(cron.system_crontabs());
+        crontabs
+    })
+}
+
+fn find_among(key: &Key, crontabs: fn(Cron) -> Vec<Crontab>) -> Result<Found, Missing> {
     if has_busybox() {
         return Err(Missing::Refused(problem!(
             "BusyBox's crond passes its own environment on to the jobs, so dblock cannot run an \
@@ -60,7 +68,7 @@ pub(super) fn find(key: &Key) -> Result<Found, Missing> {
         )));
     }
 
-    let (mut all, unreadable) = entries_with_key(key);
+    let (mut all, unreadable) = entries_with_key(key, crontabs);
     // A plain lock under a scheduled job's key is another command that must not overlap with the job. But another
     // user's job may be in another store, and must not stand in for this user's entry.
     let users_with_job: Vec<_> = all
@@ -101,11 +109,21 @@ pub(super) fn find(key: &Key) -> Result<Found, Missing> {
 pub(in crate::commands) fn finds_own_entry(key: &Key) -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| false);
-    find(key).is_ok_and(|found| found.entry.is_scheduled && found.user.uid == geteuid())
+
+    // Only root can read a user's crontab without crontab(1), which logs each call.
+    let found = if geteuid().is_root() {
+        find(key)
+    } else {
+        match find_among(key, Cron::system_crontabs) {
+            Err(Missing::NotHere { .. }) => find_among(key, Cron::user_crontabs),
+            in_system_crontabs => in_system_crontabs,
+        }
+    };
+    found.is_ok_and(|found| found.entry.is_scheduled && found.user.uid == geteuid())
 }
 
 /// Returns the entries, and the names of the crontabs that mention the key but cannot be read.
-fn entries_with_key(key: &Key) -> (Vec<Found>, Vec<String>) {
+fn entries_with_key(key: &Key, crontabs: fn(Cron) -> Vec<Crontab>) -> (Vec<Found>, Vec<String>) {
     let machine = Machine::new(&StoreArgs::default());
     let cron = if machine.has_debian_cron() {
         Cron::Debian
@@ -114,7 +132,7 @@ fn entries_with_key(key: &Key) -> (Vec<Found>, Vec<String>) {
     };
 
     let (mut all, mut unreadable) = (Vec::new(), Vec::new());
-    for crontab in cron.crontabs().into_iter().map(Rc::new) {
+    for crontab in crontabs(cron).into_iter().map(Rc::new) {
         let text = &crontab.input.text;
         if !text.contains("dblock") {
             continue;

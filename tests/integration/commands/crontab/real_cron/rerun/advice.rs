@@ -55,6 +55,24 @@ fn the_advice_names_the_host_the_user_and_the_option_that_is_needed() {
 }
 
 #[test]
+fn a_run_calls_crontab_only_if_the_systems_crontabs_lack_its_key() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.install_file("/etc/cron.d/app", "DAILY deploy RUN --key app -- job\n");
+    site.install("deploy", "DAILY RUN --key own -- job\n");
+    let spy = "#!/bin/sh\necho \"$*\" >>/run/shared/calls; exec /usr/bin/crontab \"$@\"\n";
+    site.host.write("/opt/crontab", spy);
+
+    for (key, is_called) in [("app", false), ("own", true)] {
+        let run = format!("PATH=/opt:$PATH RUN --key {key} -- job");
+        site.run_as("deploy", &run).code(3);
+        assert_eq!(!site.read("calls").is_empty(), is_called, "{key}");
+        site.assert_advice(key, &format!("do now dblock rerun {key} as deploy"));
+    }
+}
+
+#[test]
 fn a_job_without_an_entry_gets_the_long_command_unless_cron_may_have_started_it() {
     let Some(site) = Site::for_reruns() else {
         return;
