@@ -10,6 +10,7 @@ use crate::masking::shown_command;
 use crate::output::sentences::{describe_successor, user_at_host};
 use crate::output::text::format_duration;
 use crate::output::{self, RunLine};
+use crate::system::moment::StoreTime;
 
 /// A command that frees a key, and what it will do.
 pub(crate) struct Remedy {
@@ -123,6 +124,22 @@ pub(super) fn untried_job_follow_up(facts: Facts<'_>) -> Option<FollowUp> {
     remarks.extend(advice_before_first_run(facts));
     remarks.extend(variables.map(str::to_owned));
     Some(FollowUp::only_on_card("run it", command).with_effect(&remarks.join("; ")))
+}
+
+/// Returns the step that makes up a new job's skipped run, which works until its `next` due time.
+pub(super) fn skipped_first_run_follow_up(facts: Facts<'_>, next: StoreTime) -> FollowUp {
+    let (step, how) = match Rerun::as_same_user_and_host(None).crontab_entry(facts) {
+        Some((command, place)) => (NextStep::Command(command), place),
+        // A timer may have started the job. Without this option, the run would be skipped again.
+        None => (
+            NextStep::Sentence("start its 'dblock run' with --trigger manual".to_owned()),
+            SET_VARIABLES.to_owned(),
+        ),
+    };
+
+    let mut remarks = vec![format!("only until {}", facts.format_time(next)), how];
+    remarks.extend(warning_of_deadline(facts));
+    FollowUp::new("if not", "if it did not", step).with_effect(&remarks.join("; "))
 }
 
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe

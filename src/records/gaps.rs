@@ -24,7 +24,8 @@ pub(crate) struct Missed {
     pub count: u64,
     pub first: StoreTime,
     pub last: StoreTime,
-    /// The number of due times in all gaps. It never decreases, so a reader can tell what is new.
+    /// The number of due times in all gaps, from which a reader can tell what is new. It decreases only when
+    /// a skipped first run is made up, and is then gone with its gap.
     pub total: u64,
     /// Whether `dblock alert` has notified somebody of the last gap.
     #[serde(rename = "told", skip_serializing_if = "is_default")]

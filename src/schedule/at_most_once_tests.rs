@@ -1,6 +1,6 @@
 //! `--at-most-once` as an option of the job. The job is hourly, and times are minutes.
 
-use super::fixtures::{TestKey, at, hourly, interval, key_name, now, start_of_line};
+use super::fixtures::{TestKey, at, exited, hourly, interval, key_name, lease, now, start_of_line};
 use super::{
     CheckIn, CheckedIn, DeclarationNotice, DeclaredJob, Declarer, ScheduledStart, SkipReason,
     Stage, Trigger,
@@ -126,4 +126,52 @@ fn the_option_counts_if_the_newest_server_of_a_quorum_lacks_it() {
     let chosen = CheckedIn::choose_quorum_answer(copies.into()).expect("a copy");
     assert!(!chosen.job.is_at_most_once());
     assert!(chosen.start.obeys_at_most_once());
+}
+
+/// Returns a job that was declared at 01:20, and has twice skipped its due time 01:00.
+fn with_skipped_first_run() -> TestKey {
+    let mut key = TestKey::default();
+    declare_line(&mut key, HOURLY, true, 80);
+    for minute in [85, 88] {
+        let reason = key.arrive(&hourly(minute)).skip_reason;
+        assert_eq!(reason, Some(SkipReason::BeforeDeclaration));
+    }
+    key
+}
+
+#[test]
+fn a_skipped_first_run_is_one_gap_which_outlasts_the_next_run() {
+    let mut key = with_skipped_first_run();
+    key.run(&hourly(120), 0);
+
+    let job = key.state(121);
+    let gap = job.gaps.last.expect("a gap");
+    assert_eq!((gap.first, gap.last, gap.total), (at(60), at(60), 1));
+    assert!(job.is_skipped_first_run(gap));
+}
+
+#[test]
+fn a_skipped_first_run_is_no_gap_once_a_run_for_it_begins() {
+    let (mut key, mut by_hand) = (with_skipped_first_run(), hourly(89));
+    by_hand.trigger = Trigger::Forced;
+    key.run(&by_hand, 3);
+    assert_eq!(key.state(90).gaps.last, None);
+}
+
+#[test]
+fn a_success_without_a_schedule_makes_up_a_skipped_first_run() {
+    let mut key = with_skipped_first_run();
+    key.record_unscheduled_run_end(&exited(&lease(1, 0), 0), now(89));
+    assert_eq!(key.state(90).gaps.last, None);
+}
+
+#[test]
+fn a_gap_before_an_edit_is_not_taken_for_a_skipped_first_run() {
+    let mut key = TestKey::default();
+    declare_line(&mut key, HOURLY, true, 10);
+    key.run(&hourly(120), 0);
+    declare_line(&mut key, "30 * * * *", true, 125);
+
+    let job = key.state(126);
+    assert!(!job.is_skipped_first_run(job.gaps.last.expect("a gap")));
 }

@@ -77,10 +77,11 @@ impl Job {
             .unwrap_or(MissKind::Lost)
     }
 
-    /// Returns whether a gap cannot be due to the times of the crontab line: the key was blocked, or a
-    /// host came on time and then had no success.
+    /// Returns whether a gap cannot be due to the times of the crontab line: the key was blocked, the job
+    /// was declared later, or a host came on time and then had no success.
     pub(crate) fn is_line_blameless_for(&self, gap: Missed) -> bool {
         self.is_covered_by_maintenance(gap.first, gap.last)
+            || self.is_skipped_first_run(gap)
             || self.host_of_at_most_once_run_in(gap).is_some()
             || self.advice().had_punctual_start_in(gap.first..=gap.last)
     }

@@ -33,6 +33,13 @@ fn an_at_most_once_job_skips_the_due_time_before_its_declaration_and_says_so_onc
         .code(0)
         .stdout("")
         .one_line(&["declared after that time", "--trigger manual"]);
+    let sent = fleet.alerts();
+    let [warning] = &sent[..] else {
+        panic!("{sent:?}");
+    };
+    assert!(warning.contains("warning MISSED: its run at"), "{warning}");
+    assert!(warning.contains("declared after that time"), "{warning}");
+
     assert!(!ran(start(fleet.at("01-04 12:00"), &options)));
     assert!(!ran(start(fleet.at("01-05 01:00"), &options)));
     assert_eq!(fleet.alerts(), [""; 0]);
@@ -48,8 +55,24 @@ fn the_skipped_due_time_can_be_run_by_hand() {
     let fleet = declared_by_day(&options);
     start(fleet.at("01-04 11:00"), &options).wait().code(0);
 
+    let card = fleet.dblock("status $K").text().to_owned();
+    assert!(card.contains("with --trigger manual"), "{card}");
+
     assert!(fleet.runs(&format!("{options} --trigger manual")));
+    assert_eq!(fleet.alerts(), [""; 0]);
     assert!(fleet.at("01-05 02:00").runs(&options));
+}
+
+#[test]
+fn once_the_job_is_due_again_no_rerun_is_advised_for_the_skipped_due_time() {
+    let options = format!("{NIGHTLY} --grace 1d --at-most-once");
+    let fleet = declared_by_day(&options);
+    start(fleet.at("01-04 11:00"), &options).wait().code(0);
+    assert!(fleet.at("01-05 02:00").runs(&options));
+
+    let card = fleet.dblock("status $K").text().to_owned();
+    assert!(card.contains("was skipped"), "{card}");
+    assert!(!card.contains("--trigger manual"), "{card}");
 }
 
 #[test]
