@@ -77,6 +77,12 @@ impl<'a> Facts<'a> {
         }
 
         let run = self.oldest_row(Holder::is_running)?;
+        if let Some(job) = self.schedule
+            && self.longest_success().is_none()
+        {
+            return job.is_stuck_first_run(run).then_some(run);
+        }
+
         let usual = self.usual_duration();
         // Without a schedule or earlier runs, it may be a service that never ends.
         let has_to_end = usual.is_some() || self.is_overdue();

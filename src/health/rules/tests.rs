@@ -371,6 +371,25 @@ fn each_trouble_has_its_word_and_its_step() {
 }
 
 #[test]
+fn a_first_run_is_stuck_after_twelve_periods_but_between_four_hours_and_a_day() {
+    let stuck = Some(DiagnosisKind::Stuck);
+    for (scenario, expected) in [
+        ("every 1m, held 239m, own-timeout 1m", None),
+        ("every 1m, held 241m, own-timeout 1m", stuck),
+        ("every 1h, held 11h, own-timeout 1m", None),
+        ("every 1h, held 13h, own-timeout 1m", stuck),
+        ("every 7d, held 23h, own-timeout 1m", None),
+        ("every 7d, held 25h, own-timeout 1m", stuck),
+        ("every 1m, held 5h, own-timeout 6h", None),
+        ("every 1m, held 30h, own-timeout 2d", None),
+        ("every 1m, held 5h, default-timeout 6h", stuck),
+    ] {
+        let kind = diagnosis_of(scenario).map(|diagnosis| diagnosis.kind);
+        assert_eq!(kind, expected, "{scenario}");
+    }
+}
+
+#[test]
 fn healthy_key_has_no_diagnosis() {
     for scenario in [
         "cron, ok 5h, done",

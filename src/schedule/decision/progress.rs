@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::due::{DAY, MINUTE, ScheduledStart};
+use super::due::{DAY, HOUR, MINUTE, ScheduledStart};
 use crate::lock::{Holder, Kind, State, Terms};
 use crate::records::coverage::LongRun;
 use crate::records::{Job, JobIdentity};
@@ -13,6 +13,10 @@ use crate::records::{Job, JobIdentity};
 /// at least as many periods as a diagnosis reads runs from the history.
 pub(crate) const LONG_RUN_REMEMBERED: Duration = DAY.saturating_mul(8);
 const PERIODS_REMEMBERED: u32 = 20;
+
+/// A first run often has a backlog to work through, so even a minutely job gets several hours.
+const FIRST_RUN_PERIODS: u32 = 12;
+const FIRST_RUN_MIN: Duration = HOUR.saturating_mul(4);
 
 impl Job {
     /// Returns whether a lease, in any state, belongs to a run of this job. The lease's command is
@@ -50,16 +54,34 @@ impl Job {
             && self.is_lease_of_job(row, Some(start))
     }
 
-    /// Returns whether a run of the job is not [stuck](is_too_long). Before the first success, nothing
-    /// shows what is usual, and a run gets one day.
+    /// Returns whether a run of the job is not [stuck](is_too_long).
     pub(super) fn takes_usual_time(&self, run: &Holder) -> bool {
         match self.last_duration() {
             Some(_) => !is_too_long(
                 run,
                 self.longest_success().max(self.progress.longest_in_history),
             ),
-            None => is_usual_duration(run.held, None),
+            None => is_within_own_timeout(run) || run.held <= self.first_run_limit(run),
         }
+    }
+
+    /// Returns whether a run is STUCK, if no success shows how long the job takes. Another command may be a
+    /// service that never ends, so it is STUCK only once the job is overdue.
+    pub(crate) fn is_stuck_first_run(&self, run: &Holder) -> bool {
+        let has_to_end = self.is_lease_of_job(run, None) || self.is_overdue();
+        has_to_end && !self.takes_usual_time(run)
+    }
+
+    /// Returns how long a run may take while the records have no success to compare it with.
+    fn first_run_limit(&self, run: &Holder) -> Duration {
+        // A success without `--every`, or one from before `dblock retire`, leaves no duration here.
+        if self.last_success().is_some() || self.progress.longest_in_history.is_some() {
+            return DAY;
+        }
+
+        let due = self.every().due_time_of(self.now - run.held);
+        let limit = self.period(due).saturating_mul(FIRST_RUN_PERIODS);
+        limit.clamp(FIRST_RUN_MIN, DAY)
     }
 
     /// Returns whether a run that has missed a renewal would otherwise keep the job from being overdue.
@@ -107,7 +129,10 @@ impl Job {
         self.progress.has_run_too_long = match run {
             Some(run) if self.is_lease_of_job(run, None) => !self.takes_usual_time(run),
             // Another command keeps the job from running, so allow it only the job's usual time.
-            Some(run) => !is_usual_duration(run.held, self.last_duration()),
+            Some(run) => match self.last_duration() {
+                Some(usual) => !is_usual_duration(run.held, Some(usual)),
+                None => run.held > self.first_run_limit(run),
+            },
             None => false,
         };
     }
@@ -153,9 +178,12 @@ pub(in crate::schedule) fn is_blocked_or_leased(holders: &[Holder]) -> bool {
 /// `--timeout` explain. Such a run is STUCK: its job can become overdue, and refused invocations
 /// report it.
 pub(crate) fn is_too_long(run: &Holder, longest: Option<Duration>) -> bool {
+    !is_within_own_timeout(run) && !is_usual_duration(run.held, longest)
+}
+
+fn is_within_own_timeout(run: &Holder) -> bool {
     let limit = run.grant.owner.time_limit();
-    let is_allowed = limit.is_some_and(|limit| limit.is_own && run.held <= limit.duration);
-    !is_allowed && !is_usual_duration(run.held, longest)
+    limit.is_some_and(|limit| limit.is_own && run.held <= limit.duration)
 }
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.

@@ -544,6 +544,21 @@ mod tests {
     }
 
     #[test]
+    fn a_first_run_keeps_an_hourly_job_from_being_overdue_for_twelve_hours() {
+        let mut key = TestKey::default();
+        key.arrive(&hourly(60));
+        key.check_in(&hourly(60), Stage::Granted(Token(1)), 60);
+        let judged = |minutes| {
+            let rows = [lease(1, minutes)];
+            let job = key.state(60 + minutes).with_holders(&rows);
+            let reason = job.skip_reason(&hourly(60 + minutes), &rows, Duration::ZERO);
+            (job.is_overdue(), reason)
+        };
+        assert_eq!(judged(720), (false, Some(SkipReason::Overrun)));
+        assert_eq!(judged(721), (true, None));
+    }
+
+    #[test]
     fn a_long_run_after_a_quick_one_is_overdue_only_once_it_is_stuck() {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 40), 0, &hourly(60), 100);
