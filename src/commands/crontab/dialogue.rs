@@ -1,5 +1,6 @@
 //! What `--install` shows and asks.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 
 use anyhow::Error;
@@ -206,6 +207,18 @@ impl Dialogue {
             "Keep the output of failed jobs?",
             [("yes", true), ("no", false)],
         )
+    }
+
+    /// Says which lines get no `--keep-output`, and why.
+    pub(super) fn explain_missing_keep_output(self, lines: &BTreeSet<usize>, reason: &str) {
+        let numbers: Vec<_> = lines.iter().map(usize::to_string).collect();
+        let subject = match &numbers[..] {
+            [one] => format!("line {one} gets"),
+            several => format!("lines {} get", several.join(", ")),
+        };
+
+        self.blank_line();
+        self.say(&format!("{subject} no --keep-output: {reason}"));
     }
 
     /// Returns whether the crontab shall get a line for `dblock alert`.

@@ -1,5 +1,7 @@
 //! What `--install` proposes for each job, and why.
 
+use std::collections::BTreeSet;
+
 use super::changes::shown_line;
 use crate::crontab::check::host_checks::{
     IF_IT_PICKS_ONE_HOST, describe_host_check, find_host_check,
@@ -50,6 +52,8 @@ pub(crate) struct Proposal {
     line_checksum: u32,
     /// Whether the job is a dispatcher, whose runs on one host may overlap and are never restarted.
     pub is_dispatcher: bool,
+    /// The earlier, equal line whose answer counts for this one too.
+    pub repeats_line: Option<usize>,
     /// Whether a person has been asked.
     pub is_answered: bool,
     /// What the answer "one host" has to record, if anything.
@@ -125,6 +129,10 @@ pub(crate) fn propose(
         };
         proposals.push(proposal);
     }
+
+    for lines in keys.equal_lines() {
+        leave_equal_lines_undecided(&mut proposals, lines);
+    }
     Ok(proposals)
 }
 
@@ -170,6 +178,7 @@ fn proposal_without_question(job: &JobLine<'_>, placement: Placement, reason: &s
         checksum: line_checksum,
         line_checksum,
         is_dispatcher: false,
+        repeats_line: None,
         is_answered: false,
         has_named_key: named_key(job).is_some(),
         for_one_host: None,
@@ -374,6 +383,39 @@ fn leave_dispatcher_undecided(proposal: &mut Proposal, doubts: &[Doubt], job_key
     // Whoever answered "one host" in 0.5.0 has not agreed to a timeout, so that answer must not match.
     proposal.checksum = (proposal.line_checksum + 1) % CHECKSUM_LIMIT;
     proposal.is_dispatcher = true;
+}
+
+/// Equal lines may be a slip, or a pool of workers that one key would shrink to a single worker.
+fn leave_equal_lines_undecided(proposals: &mut [Proposal], lines: &BTreeSet<usize>) {
+    let mut first_line = None;
+    for line in lines {
+        let Ok(index) = proposals.binary_search_by_key(line, |proposal| proposal.line) else {
+            continue;
+        };
+        let proposal = &mut proposals[index];
+        if !proposal.is_new || !proposal.is_open {
+            continue;
+        }
+
+        proposal.repeats_line = first_line;
+        first_line.get_or_insert(*line);
+
+        // In front, because the last reason may introduce the line to write instead.
+        let description = remedies::describe_equal_lines(lines.len());
+        let remedy = remedies::KEEP_EQUAL_LINES_APART.to_owned();
+        proposal.reasons.retain(|reason| reason != NO_DOUBT);
+        let scope = "your answer counts for all of these lines".to_owned();
+        proposal
+            .reasons
+            .splice(..0, [description.clone(), remedy, scope]);
+
+        if proposal.placement == Placement::OneHost {
+            proposal.placement = Placement::Undecided;
+            proposal.request_for_decision = Some(remedies::request_about_equal_lines(lines.len()));
+        } else if let Some(request) = &mut proposal.request_for_decision {
+            *request = format!("{description}, unless each has a different key; {request}");
+        }
+    }
 }
 
 /// Returns the doubts as clauses, with the remedies that suit the proposal.

@@ -47,7 +47,7 @@ pub(crate) fn check_shared_flocks(
             "this job and {others} use flock on {file}, but flock cannot stop them from \
              overlapping if they run on different hosts; after converting the crontab, edit {all} \
              on each host and replace flock and its file argument with 'dblock run --key {} \
-             --wait --'",
+             --quiet --wait --'",
             quote(&file)
         );
 
@@ -78,7 +78,7 @@ fn advice_on_skipping(lines: &[String]) -> String {
         several => format!("lines {}, which use flock -n and are", several.join(", ")),
     };
     format!(
-        "; on {which} due more often than hourly, write '--quiet --busy-exit 0' instead of --wait \
+        "; on {which} due more often than hourly, write '--busy-exit 0' instead of --wait \
          (a skipped run then counts as a success)"
     )
 }

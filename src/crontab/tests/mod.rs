@@ -2,6 +2,7 @@ mod advice;
 mod corrections;
 mod date_tests;
 mod dispatchers;
+mod equal_lines;
 mod install;
 mod proportion;
 mod review;

@@ -249,7 +249,29 @@ fn wrap_jobs(
             );
         }
     }
+
+    if options.mode == Mode::Filter {
+        warn_of_equal_lines(table, &keys, &mut changes);
+    }
     Ok(changes.apply(table))
+}
+
+/// Adds a warning for each group of equal lines in which the filter has locked one without a comment.
+fn warn_of_equal_lines(table: &Table<'_>, keys: &Keys, changes: &mut Changes) {
+    let unasked: HashSet<_> = table
+        .jobs
+        .iter()
+        .filter(|job| job.directive.is_none() && changes.commands.contains_key(&job.line))
+        .map(|job| job.line)
+        .collect();
+
+    for lines in keys.equal_lines() {
+        if let Some(&line) = lines.iter().find(|line| unasked.contains(line)) {
+            let request = remedies::request_about_equal_lines(lines.len());
+            let warning = LineNote::new(line, format!("warning: {request}"));
+            changes.notes.push(warning);
+        }
+    }
 }
 
 fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &LockedCommand<'_>, changes: &mut Changes) {

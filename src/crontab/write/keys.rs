@@ -1,6 +1,6 @@
 //! Gives the lines of one job the same key, and different jobs different ones.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crc32fast::Hasher;
 
@@ -38,6 +38,14 @@ pub(in crate::crontab) struct Keys {
     with_secret: HashSet<String>,
     /// For each identity, the checksum at which the last search for a free key has ended.
     searches: HashMap<String, Hasher>,
+    lines_by_start: BTreeMap<Start, BTreeSet<usize>>,
+}
+
+/// What cron starts, and when.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Start {
+    key: String,
+    fields: String,
 }
 
 /// The key of a job.
@@ -83,6 +91,7 @@ impl Keys {
                     .insert(fingerprint(job, &command), key.to_owned());
                 keys.taken.insert(key.to_owned());
                 keys.chosen.insert(key.to_owned());
+                keys.note_start(job, key);
             }
         }
         keys
@@ -99,12 +108,13 @@ impl Keys {
         has_password: fn(&str) -> bool,
     ) -> Result<JobKey, LineNote> {
         let fingerprint = fingerprint(job, command);
-        if let Some(key) = self.by_job.get(&fingerprint) {
-            let has_secret = self.with_secret.contains(key);
+        if let Some(key) = self.by_job.get(&fingerprint).cloned() {
+            self.note_start(job, &key);
+            let has_secret = self.with_secret.contains(&key);
             return Ok(match named_key(job) {
                 Some(named) if has_secret => JobKey::harmless(named),
                 _ => JobKey {
-                    key: key.clone(),
+                    key,
                     had_password: false,
                     has_secret,
                 },
@@ -136,6 +146,7 @@ impl Keys {
         }
         self.by_job.insert(fingerprint, job_key.key.clone());
         self.taken.insert(job_key.key.clone());
+        self.note_start(job, &job_key.key);
         if job.directive.is_some() {
             self.chosen.insert(job_key.key.clone());
         }
@@ -172,6 +183,20 @@ impl Keys {
     /// Returns whether the user has put another line with this key under the lock.
     pub(in crate::crontab) fn is_chosen_by_user(&self, key: &str) -> bool {
         self.chosen.contains(key)
+    }
+
+    /// Returns each group of lines that start one key at the same times, so that only one of them runs.
+    pub(in crate::crontab) fn equal_lines(&self) -> impl Iterator<Item = &BTreeSet<usize>> {
+        self.lines_by_start.values().filter(|lines| lines.len() > 1)
+    }
+
+    fn note_start(&mut self, job: &JobLine<'_>, key: &str) {
+        let start = Start {
+            key: named_key(job).unwrap_or_else(|| key.to_owned()),
+            fields: job.fields.clone(),
+        };
+        let lines = self.lines_by_start.entry(start).or_default();
+        lines.insert(job.line);
     }
 
     fn find_free_checksum(&mut self, name: &str, identity: String) -> Option<u32> {

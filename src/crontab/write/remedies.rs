@@ -180,6 +180,27 @@ pub(in crate::crontab) fn request_about_dispatcher(doubts: &[Doubt], key: &str) 
     )
 }
 
+/// Says what the lock does to a line that the crontab has `count` times.
+pub(in crate::crontab) fn describe_equal_lines(count: usize) -> String {
+    format!(
+        "this is one of {count} equal lines, which count as one job under the lock, so only one of \
+         them runs each time"
+    )
+}
+
+/// Says how all of the equal lines can keep running.
+pub(in crate::crontab) const KEEP_EQUAL_LINES_APART: &str = "to keep a pool of workers, give \
+    each line its own key, with a comment such as '# dblock: --key worker-1' above it";
+
+/// Returns the request for a comment above one of `count` equal lines.
+pub(in crate::crontab) fn request_about_equal_lines(count: usize) -> String {
+    format!(
+        "{}; {KEEP_EQUAL_LINES_APART}; use the same key to make them one job, or '# dblock: skip' \
+         to leave them on every host",
+        describe_equal_lines(count)
+    )
+}
+
 /// Says why a job needs a key of the user's choice.
 pub(in crate::crontab) const SECRET_IN_KEY: &str =
     "a generated key would reveal a secret from this command";

@@ -3,6 +3,7 @@
 mod key_doubts;
 mod offers;
 
+use std::collections::HashMap;
 use std::rc::Rc;
 
 use anyhow::Error;
@@ -351,6 +352,7 @@ impl Installer<'_> {
         }
 
         let mut left_by_adoption = Vec::new();
+        let mut placements = HashMap::new();
         for proposal in proposals.iter_mut().filter(|proposal| !proposal.is_routine) {
             if proposal.is_open
                 && let Some(adopted) = replies.adopted
@@ -364,9 +366,15 @@ impl Installer<'_> {
                 continue;
             }
 
-            if !proposal.is_answered {
+            if let Some(line) = proposal.repeats_line
+                && let Some(&placement) = placements.get(&line)
+            {
+                proposal.placement = placement;
+            } else if !proposal.is_answered {
                 self.dialogue.review_proposal(proposal)?;
             }
+            placements.insert(proposal.line, proposal.placement);
+
             if proposal.is_open {
                 let given = &mut replies.given;
                 let job = proposal.checksum;

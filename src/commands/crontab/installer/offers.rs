@@ -1,63 +1,86 @@
 //! What `--install` offers to add: `--keep-output`, a preferred host and alerts.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use anyhow::Error;
 
 use super::{Candidate, Installer, Replies};
 use crate::commands::crontab::inspection::Inspection;
-use crate::crontab::{Addition, AlertOffer, CronHost as _, Draft, ExpectedJob, Proposal, Table};
+use crate::crontab::{Addition, AlertOffer, CronHost as _, ExpectedJob, Proposal, Table};
 use crate::records::Conversion;
 
 /// The stored answer of a user who wants no preferred host.
 const DECLINED: &str = "";
 
+/// The newly locked lines of a draft whose output the store could keep.
+#[derive(Default)]
+struct OutputOffer {
+    suitable: Vec<usize>,
+    /// The others, by the reason against the option, and numbered as in the old crontab.
+    unsuitable: BTreeMap<&'static str, BTreeSet<usize>>,
+}
+
 impl Installer<'_> {
-    /// Returns the lines of the draft that get `--keep-output`.
+    /// Returns the lines of the draft that get `--keep-output`. `new_lines` are numbered as in the
+    /// old crontab.
     pub(super) fn choose_lines_for_keep_output(
         &self,
-        Candidate { draft, inspection }: &Candidate,
+        candidate: &Candidate,
         new_lines: &[usize],
         replies: &mut Replies<'_>,
-    ) -> Result<Vec<usize>, Error> {
-        let lines = self.lines_eligible_for_option(draft, new_lines, |index, job| {
-            // If a job only starts others, its exit status does not show whether they failed.
-            let has_output = !job.only_starts_others && !job.redirects_output;
-            inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
-        })?;
-
-        let is_wanted = match replies.adopted {
-            // Version 0.2.3 stored no answer. Treat that as "no", so that both hosts get the same
-            // crontab.
-            Some(adopted) => adopted.keep_output == Some(true),
-            None if lines.is_empty() => false,
-            None => {
-                let ask = || self.dialogue.wants_to_keep_output();
-                replies.adopt_or_ask(|conversion| &mut conversion.keep_output, ask)?
-            }
-        };
-        Ok(if is_wanted { lines } else { Vec::new() })
-    }
-
-    /// Returns the draft's lines for which to offer an option: the lines of new jobs that `suits`
-    /// accepts. `suits` gets each job's index. `new_lines` are numbered as in the old crontab.
-    fn lines_eligible_for_option(
-        &self,
-        draft: &Draft,
-        new_lines: &[usize],
-        suits: impl Fn(usize, &ExpectedJob<'_>) -> bool,
     ) -> Result<Vec<usize>, Error> {
         if !self.dialogue.asks {
             return Ok(Vec::new());
         }
+        let offer = self.output_offer(candidate, new_lines)?;
 
-        let is_new = |line: &usize| new_lines.contains(&draft.original_line(*line));
+        let is_declined = match replies.adopted {
+            _ if offer.suitable.is_empty() => false,
+            // Version 0.2.3 stored no answer. Treat that as "no", so that both hosts get the same
+            // crontab.
+            Some(adopted) => adopted.keep_output != Some(true),
+            None => {
+                let ask = || self.dialogue.wants_to_keep_output();
+                !replies.adopt_or_ask(|conversion| &mut conversion.keep_output, ask)?
+            }
+        };
+        if is_declined {
+            return Ok(Vec::new());
+        }
+
+        for (reason, lines) in &offer.unsuitable {
+            self.dialogue.explain_missing_keep_output(lines, reason);
+        }
+        Ok(offer.suitable)
+    }
+
+    fn output_offer(
+        &self,
+        Candidate { draft, inspection }: &Candidate,
+        new_lines: &[usize],
+    ) -> Result<OutputOffer, Error> {
         self.with_jobs(&draft.text, |jobs| {
-            let mut lines = Vec::new();
+            let mut offer = OutputOffer::default();
             for (index, job) in jobs.iter().enumerate() {
-                if job.lines.iter().all(is_new) && suits(index, job) {
-                    lines.extend(&job.lines);
+                let new: Vec<_> = job
+                    .lines
+                    .iter()
+                    .map(|line| draft.original_line(*line))
+                    .filter(|line| new_lines.contains(line))
+                    .collect();
+                if new.is_empty()
+                    || job.keeps_output
+                    || !inspection.may_keep_output.contains(&index)
+                {
+                    continue;
+                }
+
+                match reason_against_keep_output(job, new.len()) {
+                    Some(reason) => offer.unsuitable.entry(reason).or_default().extend(new),
+                    None => offer.suitable.extend(&job.lines),
                 }
             }
-            Ok(lines)
+            Ok(offer)
         })
     }
 
@@ -150,5 +173,18 @@ impl Installer<'_> {
         } else {
             Ok(DECLINED.to_owned())
         }
+    }
+}
+
+/// Returns why a job with this many newly locked lines is not offered `--keep-output`.
+fn reason_against_keep_output(job: &ExpectedJob<'_>, new_lines: usize) -> Option<&'static str> {
+    if job.redirects_output {
+        Some("the command redirects its output, so dblock would see none")
+    } else if job.only_starts_others {
+        Some("the job only starts other processes, so its status does not show whether they failed")
+    } else if new_lines < job.lines.len() {
+        Some("the job has already been converted without it")
+    } else {
+        None
     }
 }

@@ -280,11 +280,11 @@ fn only_a_frequent_entry_with_flock_n_is_advised_to_skip() {
 }
 
 #[test]
-fn the_advice_on_a_shared_flock_leaves_the_inner_ttl_to_its_default() {
+fn the_advice_on_a_shared_flock_waits_quietly_and_leaves_the_inner_ttl_to_its_default() {
     let text = format!("{START}a --ttl 90s -- flock /l a\n{START}b --ttl 5m -- flock /l b\n");
     let table = Table::read(&text, None, &FakeHost).expect(&text);
     let notes = check_shared_flocks(&table, |line| line);
-    assert_one_note(&notes, "'dblock run --key /l --wait --'", &text);
+    assert_one_note(&notes, "'dblock run --key /l --quiet --wait --'", &text);
 }
 
 #[test]

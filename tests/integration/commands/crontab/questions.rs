@@ -28,6 +28,23 @@ fn install_asks_once_about_plain_jobs_and_keeps_no_output_that_is_redirected() {
 }
 
 #[test]
+fn install_names_the_lines_that_get_no_keep_output() {
+    let redirected = format!("{NIGHTLY}/opt/a >>a.log 2>&1\n");
+    let mixed = format!(
+        "{NIGHTLY}logrotate x\n{redirected}{NIGHTLY}/opt/b\n{NIGHTLY}/opt/c >/dev/null 2>&1\n"
+    );
+    for (text, lines) in [(redirected, "Line 1 gets"), (mixed, "Lines 2, 4 get")] {
+        let screen = Host::new(&text)
+            .shell("yes '' | head -n 20 | script -qec 'dblock crontab --install' /dev/null")
+            .run()
+            .code(0);
+
+        let sentence = format!("{lines} no --keep-output: the command redirects");
+        assert!(screen.text().contains(&sentence), "{screen:?}");
+    }
+}
+
+#[test]
 fn each_word_of_the_introduction_is_an_answer() {
     for (job, question) in [
         ("/opt/a", "[ONE/every] "),

@@ -102,6 +102,29 @@ fn enter_does_not_decide_by_a_word_in_a_name_and_the_answer_is_remembered() {
 }
 
 #[test]
+fn equal_lines_get_one_question_without_a_default() {
+    let pool = "* * * * * /opt/worker\n".repeat(3);
+    let one = [(OUTPUT, "no"), (PREFER, "no"), (ALERT, "no"), (INSTALL, "")];
+    for (word, further_answers, result) in [
+        ("one", &one[..], "dblock run"),
+        ("every", &[(INSTALL, "")], "# dblock: skip"),
+    ] {
+        let host = Host::new(&pool);
+        let refused = host.install("--yes").code(65);
+        refused.says(&["line 3: this is one of 3 equal lines"]);
+        assert_eq!(host.read("installed"), pool);
+
+        let mut answers = vec![("[one/every] ", ""), ("There is no default", word)];
+        answers.extend(further_answers);
+        let terminal = host.type_in("dblock crontab --install");
+        assert_eq!(answer(terminal, &answers), 0);
+
+        let installed = host.read("installed");
+        assert_eq!(installed.matches(result).count(), 3, "{installed}");
+    }
+}
+
+#[test]
 fn an_answer_puts_no_secret_into_a_key() {
     let host = Host::new(&format!("@daily logrotate x\n@daily /opt/a\n{WITH_SECRET}"));
 
