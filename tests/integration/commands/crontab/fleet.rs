@@ -356,7 +356,7 @@ fn jobs_that_share_a_flock_get_a_suggested_replacement() {
     );
     let advice = [
         "line 1: this job and the job on line 2",
-        "dblock run --key /run/data.lock --wait --",
+        "dblock run --key /run/data.lock --quiet --wait --",
     ];
     host.shell("crontab -l | dblock crontab")
         .run()
