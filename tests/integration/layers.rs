@@ -35,6 +35,8 @@ const LAYERS: &[&str] = &[
     "simulation",
 ];
 
+const DECISION: &str = "crate::schedule::decision";
+
 /// The code of each module, by its path, such as `crate::store::net`.
 #[derive(Default)]
 struct Modules(BTreeMap<String, String>);
@@ -110,6 +112,42 @@ impl Modules {
         imports
     }
 
+    /// Returns each pair of a module and one whose method of `Job` or `ScheduledStart` it calls. Those methods
+    /// are spread over many files, and need no import. The text does not show a receiver's type, so a call goes to
+    /// the lowest function of that name that the caller can see.
+    fn calls(&self) -> BTreeSet<(String, String)> {
+        let mut functions = BTreeMap::<&str, Vec<Function<'_>>>::new();
+        for (module, code) in &self.0 {
+            for function in Function::all_in(module, code) {
+                functions.entry(function.name).or_default().push(function);
+            }
+        }
+
+        let mut calls = BTreeSet::new();
+        for (module, code) in &self.0 {
+            for name in called_names(code) {
+                let lowest = functions
+                    .get(name)
+                    .into_iter()
+                    .flatten()
+                    .filter(|function| function.is_visible_in(module))
+                    .min_by_key(|it| (floor(it.module), !it.module.starts_with(DECISION)));
+                // A module below `records` cannot have a job, so it calls a library's function of that name.
+                if let Some(function) = lowest
+                    && function.is_of_job_or_start
+                    && floor(module) >= floor("crate::records")
+                {
+                    calls.insert((module.clone(), function.module.to_owned()));
+                }
+            }
+        }
+        calls
+    }
+
+    fn imports_and_calls(&self) -> BTreeSet<(String, String)> {
+        &self.imports() | &self.calls()
+    }
+
     /// Returns the imports that lead back to their own module.
     fn cycles(&self) -> Vec<String> {
         let imports = self.imports();
@@ -128,6 +166,53 @@ impl Modules {
             .map(|(from, to)| format!("{from} -> {to}").replace("crate::", ""))
             .collect()
     }
+}
+
+/// A function in an `impl` block.
+struct Function<'a> {
+    name: &'a str,
+    module: &'a str,
+    is_private: bool,
+    is_of_job_or_start: bool,
+}
+
+impl<'a> Function<'a> {
+    fn all_in(module: &'a str, code: &'a str) -> Vec<Self> {
+        let mut functions = Vec::new();
+        let mut block = "";
+        for line in code.lines() {
+            if line.starts_with("impl") || line == "}" {
+                block = line;
+            } else if block.starts_with("impl")
+                && let Some((qualifiers, signature)) = line.split_once(" fn ")
+            {
+                functions.push(Self {
+                    name: signature.split(['(', '<']).next().unwrap_or_default(),
+                    module,
+                    is_private: !qualifiers.contains("pub") && !block.contains(" for "),
+                    is_of_job_or_start: ["records", "schedule"].contains(&layer(module))
+                        && ["impl Job {", "impl ScheduledStart {"].contains(&block),
+                });
+            }
+        }
+        functions
+    }
+
+    fn is_visible_in(&self, module: &str) -> bool {
+        !self.is_private || module.starts_with(self.module)
+    }
+}
+
+/// Returns the names in `value.name(…)`, `Job::name`, `ScheduledStart::name` and `Self::name`.
+fn called_names(code: &str) -> impl Iterator<Item = &str> {
+    [".", "Job::", "ScheduledStart::", "Self::"]
+        .into_iter()
+        .flat_map(move |prefix| {
+            code.split(prefix).skip(1).filter_map(move |rest| {
+                let end = rest.find(|c: char| !c.is_alphanumeric() && c != '_')?;
+                (prefix != "." || rest[end..].starts_with('(')).then_some(&rest[..end])
+            })
+        })
 }
 
 /// Returns a file without its tests and comments.
@@ -170,24 +255,23 @@ fn floor(module: &str) -> usize {
 
 #[test]
 fn layers_import_only_from_those_below_them() {
-    let imports = Modules::of_dblock().imports();
+    let imports = Modules::of_dblock().imports_and_calls();
     assert!(imports.len() > 500, "only {} imports", imports.len());
     for (from, to) in imports {
-        assert!(floor(&to) <= floor(&from), "{from} imports from {to}");
+        assert!(floor(&to) <= floor(&from), "{from} uses {to}");
     }
 }
 
 /// Whether a job runs must not depend on the guesses of the advice.
 #[test]
 fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
-    const DECISION: &str = "crate::schedule::decision";
     let modules = Modules::of_dblock();
-    let mut imports = modules.imports();
+    let mut imports = modules.imports_and_calls();
     imports.retain(|(from, _)| from.starts_with(DECISION));
     assert!(imports.len() > 20, "only {} imports", imports.len());
     for (from, to) in imports {
         let is_outside = layer(&to) == "schedule" && !to.starts_with(DECISION);
-        assert!(!is_outside, "{from} imports from {to}");
+        assert!(!is_outside, "{from} uses {to}");
     }
     // The advice's own records, and its facts in the journal.
     let evidence = [
@@ -396,5 +480,29 @@ fn a_cycle_through_a_re_export_is_found() {
     assert_eq!(
         modules.cycles(),
         ["layer::a -> layer::b", "layer::b -> layer::a"]
+    );
+}
+
+#[test]
+fn a_call_of_a_method_of_a_job_is_found_without_an_import() {
+    let modules = [
+        (
+            "crate::schedule::a",
+            "impl Job {\n    pub(crate) fn is_late(&self) {}\n}",
+        ),
+        ("crate::schedule::decision::b", "job.is_late();"),
+        ("crate::schedule::decision::c", "run.is_late;"),
+        ("crate::records::d", "jobs.any(Job::is_late);"),
+    ];
+    let modules = Modules(
+        modules
+            .map(|(name, code)| (name.into(), code.into()))
+            .into(),
+    );
+
+    let callers: Vec<_> = modules.calls().into_iter().map(|(from, _)| from).collect();
+    assert_eq!(
+        callers,
+        ["crate::records::d", "crate::schedule::decision::b"]
     );
 }

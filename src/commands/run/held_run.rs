@@ -34,7 +34,7 @@ pub(crate) struct HeldRun {
     context: RunContext,
     granted_at: Tick,
     gone_at: Option<Tick>,
-    /// When an overlapping run tells the store that it is still going: see `schedule/overlap.rs`. It is `None`
+    /// When an overlapping run tells the store that it is still going: see `schedule/decision/overlap.rs`. It is `None`
     /// while that call is on its way, and once it has succeeded.
     still_going_at: Option<Tick>,
 }

@@ -1,5 +1,5 @@
 //! Whether an invocation runs the job, and whether the job is overdue. This module guarantees that
-//! a job runs once per due time, so it imports nothing from the rest of `schedule/`.
+//! a job runs once per due time, so it imports and calls nothing from the rest of `schedule/`.
 //!
 //! Every host's scheduler starts the job. Each such invocation of dblock is a `ScheduledStart`,
 //! called a *start* in the names of this module. It *checks in* with the store on arrival, while it
@@ -16,6 +16,7 @@
 //! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
 //! | `interval.rs` | how long a success counts for a job with an interval |
 //! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
+//! | `overlap.rs` | what differs for runs with `--shared`, which may overlap |
 //! | `shared_runs.rs` | whether a run at the times from before or after a move counts for it |
 //! | `retirement.rs` | whether the job was retired after the invocation began |
 //! | `progress.rs` | whether a run is in progress, and takes its usual time |
@@ -36,6 +37,7 @@ mod interval;
 mod job;
 mod other_commands;
 pub(super) mod overdue;
+mod overlap;
 pub(super) mod preference;
 pub(super) mod progress;
 mod repeats;

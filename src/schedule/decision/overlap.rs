@@ -6,15 +6,11 @@
 
 use std::time::Duration;
 
-use super::decision::due::ScheduledStart;
-use super::decision::skip_reason::SkipReason;
-use crate::lock::{Entry, Holder, Kind, State};
-use crate::records::{Job, Missed};
+use super::due::ScheduledStart;
+use super::skip_reason::SkipReason;
+use crate::lock::{Holder, Kind};
+use crate::records::Job;
 use crate::system::moment::StoreTime;
-
-/// A lease that is this close to its end counts as expired. Its job has been stopped by then, and the
-/// grant that follows a check-in may replace it.
-const LAST_MOMENT: Duration = Duration::from_secs(1);
 
 impl ScheduledStart {
     /// Makes this an invocation with `--shared`. The sign of its id shows that in the record of its run.
@@ -32,7 +28,7 @@ impl ScheduledStart {
     }
 
     /// Returns the rows that bear on this invocation. The job's earlier runs are not in its way.
-    pub(in crate::schedule) fn without_overlapping_runs(&self, rows: &[Holder]) -> Vec<Holder> {
+    pub(super) fn without_overlapping_runs(&self, rows: &[Holder]) -> Vec<Holder> {
         let may_be_in_the_way = |row: &&Holder| !(self.may_overlap() && row.is_shared());
         rows.iter().filter(may_be_in_the_way).cloned().collect()
     }
@@ -66,7 +62,10 @@ impl Job {
             .is_some_and(|due| due < self.first_open_due_time())
     }
 
-    fn due_time_of_overlapping_run(&self, row: &Holder) -> Option<StoreTime> {
+    pub(in crate::schedule) fn due_time_of_overlapping_run(
+        &self,
+        row: &Holder,
+    ) -> Option<StoreTime> {
         if !self.is_overlapping_run(row) {
             return None;
         }
@@ -74,10 +73,7 @@ impl Job {
     }
 
     /// Nobody stands by for an overlapping run, so the beginning of one settles its due time.
-    pub(in crate::schedule) fn skip_for_overlapping_run(
-        &self,
-        start: &ScheduledStart,
-    ) -> Option<SkipReason> {
+    pub(super) fn skip_for_overlapping_run(&self, start: &ScheduledStart) -> Option<SkipReason> {
         if !start.may_overlap() || start.trigger.overrides_at_most_once() {
             return None;
         }
@@ -90,7 +86,7 @@ impl Job {
     }
 
     /// No lock keeps `dblock rerun` from joining a run for the same due time, which may yet succeed.
-    pub(in crate::schedule) fn skip_rerun_beside_its_run(
+    pub(super) fn skip_rerun_beside_its_run(
         &self,
         start: &ScheduledStart,
         holders: &[Holder],
@@ -103,45 +99,5 @@ impl Job {
             .iter()
             .any(is_running)
             .then_some(SkipReason::Running)
-    }
-
-    /// Returns whether the result of an overlapping run would reach the schedule out of order: this run
-    /// or a later one has a result there. Or an outage has held up a success until the next due time, and
-    /// it would cover that one too.
-    pub(super) fn is_too_late_for_result(&self, entry: &Entry, start: &ScheduledStart) -> bool {
-        let invoked_at = start.admission.invoked_at.unwrap_or(self.now);
-        let has_next_come = self.now.since(invoked_at) >= start.time_to_next_due();
-        let has_result = entry.grant.token <= self.last_ended_token();
-        start.may_overlap() && (has_result || (entry.succeeded() && has_next_come))
-    }
-
-    /// Notes a result that is [too late](Self::is_too_late_for_result). Only a failure is news.
-    pub(super) fn note_late_result(&mut self, entry: &Entry, start: &ScheduledStart) {
-        if !entry.succeeded() {
-            self.note_lost_run(start.due_at.taken_as_store_time());
-        }
-    }
-
-    /// Notes the runs whose leases have expired. The next grant removes those leases.
-    pub(crate) fn note_dead_overlapping_runs(&mut self, holders: &[Holder]) {
-        for row in holders {
-            let is_dead =
-                row.state == State::Expired || (row.is_silent() && row.remaining < LAST_MOMENT);
-            if is_dead && let Some(due) = self.due_time_of_overlapping_run(row) {
-                self.note_lost_run(due);
-            }
-        }
-    }
-
-    /// Makes a gap of a due time whose run has had no success. For one that is still open, the next
-    /// success does that.
-    fn note_lost_run(&mut self, due: StoreTime) {
-        let is_known = self
-            .gaps
-            .spans()
-            .any(|(first, last)| (first..=last).contains(&due));
-        if due < self.first_open_due_time() && !is_known {
-            self.gaps.add(Missed::single(due));
-        }
     }
 }
