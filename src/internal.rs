@@ -53,8 +53,8 @@ pub mod schedule {
     use std::time::Duration;
 
     use crate::lock::{Grant, Key};
-    use crate::records::Job;
     pub use crate::records::fixtures::{describe_expected_job, save_generated_job};
+    use crate::records::{Job, StartId};
     use crate::schedule::{CheckIn, Every, ScheduledStart, Stage};
     use crate::store::{Backend, StoreError};
     use crate::system::clock;
@@ -74,9 +74,8 @@ pub mod schedule {
             return Ok(false);
         };
         let mut start = ScheduledStart::starting_at(Every::Calendar(calendar), clock::host_time());
-        start.identity.id = grant.slot.into();
+        start.identity.id = StartId::new(grant.slot.into(), true);
         start.identity.job.host = format!("host-{}", grant.slot);
-        start.allow_overlap();
 
         let answer = store.check_in(&CheckIn {
             key: grant.key.clone(),

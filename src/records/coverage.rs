@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::format::codec::is_default;
 use super::gaps::Missed;
+use super::runs::StartId;
 use crate::lock::to_millis;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -95,7 +96,7 @@ pub(crate) struct Maintenance {
     pub from: StoreTime,
     pub until: StoreTime,
     /// The id of the invocation that has reported the block to cron, if one has.
-    pub reporter: Option<i64>,
+    pub reporter: Option<StartId>,
 }
 
 /// The last invocation that has reported to cron that a run hangs, or was interrupted and will not
@@ -106,6 +107,6 @@ pub(crate) struct HangReport {
     /// The token of that run, or 0 if it was not a run of the job.
     pub token: u64,
     /// The id of the invocation.
-    pub reporter: i64,
+    pub reporter: StartId,
     pub started: HostTime,
 }

@@ -21,7 +21,7 @@ use super::origins::{
     WatchedStart,
 };
 use super::roster::{Roster, RosterEntry, RunLimits, SeenLine, from_minute};
-use super::runs::{BegunRun, Restart, RunRecord, Runs};
+use super::runs::{BegunRun, Restart, RunRecord, Runs, StartId};
 use super::stamp::Stamp;
 use super::timetable::{Declaration, OverdueEdit, Timetable};
 use super::variants::{Suspicion, Variant, Variants};
@@ -250,6 +250,12 @@ impl Generate for String {
         (0..rng.u8(..=3))
             .map(|_| chars[rng.usize(..chars.len())])
             .collect()
+    }
+}
+
+impl Generate for StartId {
+    fn generate(rng: &mut Rng) -> Self {
+        Self::new(generate(rng), rng.bool())
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) use last_run::{RecordedRunState, Run, TriedDue};
 pub(crate) use ledger_entry::{LedgerEntry, SentAs};
 pub(crate) use origins::Origin;
 pub(crate) use run_details::{RunDetails, StartedByCron};
-pub(crate) use runs::{BegunRun, JobEndCause, Restart, RunRecord};
+pub(crate) use runs::{BegunRun, JobEndCause, Restart, RunRecord, StartId};
 pub(crate) use service::{
     MIN_UPTIME, MIN_UPTIME_IF_CLEAN, Service, ServiceEnd, ServiceReport, ServiceRun, Uptime,
     counts_as_up_while_running,

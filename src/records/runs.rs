@@ -82,8 +82,24 @@ pub(crate) struct BegunRun {
     pub stamp: Stamp,
     /// The id of the invocation that began the run. It lets that invocation recognize its own entry
     /// when it repeats a call to the store.
-    pub start: i64,
+    pub start: StartId,
     pub host: String,
+}
+
+/// Tells an invocation of dblock from others. It is stored as one number, which is negative if the
+/// invocation has `--shared`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct StartId(i64);
+
+impl StartId {
+    pub(crate) fn new(number: i64, may_overlap: bool) -> Self {
+        let number = number.abs();
+        Self(if may_overlap { -1 - number } else { number })
+    }
+
+    pub(crate) fn may_overlap(self) -> bool {
+        self.0 < 0
+    }
 }
 
 /// A due time whose job was started again after an interruption.
@@ -119,7 +135,7 @@ impl Runs {
     pub(crate) fn note_end(
         &mut self,
         token: u64,
-        start: i64,
+        start: StartId,
         cause: JobEndCause,
         is_excused: bool,
     ) {

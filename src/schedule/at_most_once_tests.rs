@@ -5,6 +5,7 @@ use super::{
     CheckIn, CheckedIn, DeclarationNotice, DeclaredJob, Declarer, ScheduledStart, SkipReason,
     Stage, Trigger,
 };
+use crate::records::StartId;
 
 const HOURLY: &str = "0 * * * *";
 
@@ -36,7 +37,7 @@ fn declare_line(
 fn forbids_retry(key: &mut TestKey, mut start: impl FnMut(u32) -> ScheduledStart) -> bool {
     key.run(&start(120), 1);
     let mut retry = start(121);
-    retry.identity.id += 1;
+    retry.identity.id = StartId::new(1, false);
     matches!(
         key.arrive(&retry).skip_reason,
         Some(SkipReason::AlreadyStarted { .. })

@@ -54,6 +54,7 @@ impl CheckedIn {
 mod tests {
     use super::*;
     use crate::lock::Token;
+    use crate::records::StartId;
     use crate::schedule::fixtures::{TestKey, key_name, now, start};
     use crate::schedule::{CheckIn, Stage};
 
@@ -61,7 +62,7 @@ mod tests {
     fn one_server_that_knows_of_an_earlier_run_keeps_a_job_from_running_twice() {
         let once_on = |host, id| {
             let mut start = start(host, "report", 120);
-            (start.policy.at_most_once, start.identity.id) = (true, id);
+            (start.policy.at_most_once, start.identity.id) = (true, StartId::new(id, false));
             start
         };
         let [mut missed_it, mut knows] = [(); 2].map(|()| TestKey::with_successes(&[60]));

@@ -80,6 +80,7 @@ fn token_still_holds_key(token: Token, holders: &[Holder]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use crate::records::StartId;
     use crate::schedule::Stage;
     use crate::schedule::fixtures::{TestKey, hourly, now};
 
@@ -90,7 +91,7 @@ mod tests {
         run.expires_at = now(minute).clock + 30_000;
         run.ttl = std::time::Duration::from_secs(30);
         let mut start = hourly(minute);
-        start.identity.id = id;
+        start.identity.id = StartId::new(id, false);
         let answer = key.check_in(&start, Stage::Refused, minute);
         answer.skip_reason.is_none() && !answer.remarks.is_obstacle_reported
     }

@@ -190,6 +190,7 @@ impl Maintenance {
 mod tests {
     use super::*;
     use crate::lock::{Claimant, Token, rules};
+    use crate::records::StartId;
     use crate::schedule::fixtures::{TestKey, at, hourly, interval, key_name, lease, now};
     use crate::schedule::{MissKind, Stage};
 
@@ -240,7 +241,7 @@ mod tests {
         block(&mut key, 70, Some(200));
         let silent = [1, 2].map(|id| {
             let mut start = hourly(120);
-            start.identity.id = id;
+            start.identity.id = StartId::new(id, false);
             key.check_in(&start, Stage::Refused, 120)
                 .remarks
                 .is_obstacle_reported

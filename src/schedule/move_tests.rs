@@ -20,6 +20,7 @@ fn daily_at(hour: u32) -> String {
     format!("0 {hour} * * *")
 }
 
+use crate::records::StartId;
 impl Invoices {
     /// Returns a job that has run at 06:00, and was then declared for another hour.
     fn moved_to(hour: u32) -> Self {
@@ -63,7 +64,8 @@ impl Invoices {
         let minute = self.day * DAY + minute;
         let mut start = start_of_line(host, fields, minute);
         start.policy.at_most_once = self.strict_hosts.contains(host);
-        start.identity.id += i64::from(host.as_bytes()[0]);
+        let number = start.started.unix_millis() + i64::from(host.as_bytes()[0]);
+        start.identity.id = StartId::new(number, false);
 
         let answer = self.key.arrive(&start);
         if answer.skip_reason.is_some() {

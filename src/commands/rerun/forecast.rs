@@ -16,7 +16,7 @@ use crate::crontab::KeyedEntry;
 use crate::exit::{Exit, Status};
 use crate::lock::Key;
 use crate::output::{self, Console};
-use crate::records::Job;
+use crate::records::{Job, StartId};
 use crate::schedule::{RerunOptions, RunPolicy, SkipReason, Trigger};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -98,9 +98,7 @@ impl Forecast {
         // An entry that was edited since the last run has another due time than the stored job.
         let mut start = start_now(entry.every.clone().unwrap_or_else(|| job.every()), policy);
         start.trigger = Trigger::Rerun(options);
-        if entry.is_shared {
-            start.allow_overlap();
-        }
+        start.identity.id = StartId::new(start.started.unix_millis(), entry.is_shared);
         let rows = session.rows(key)?;
         if let Some((start, reason)) = job.forecast_rerun(start, &rows) {
             forecast.obstacle = Some(Obstacle {

@@ -22,7 +22,7 @@ use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Entry, Kind, TimeLimit, Ttl};
 use crate::output::{self, Console};
-use crate::records::{Condition, JobIdentity, Origin, RunDetails, StartedByCron};
+use crate::records::{Condition, JobIdentity, Origin, RunDetails, StartId, StartedByCron};
 use crate::schedule::{
     Every, HostOrder, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
 };
@@ -191,9 +191,10 @@ impl RunSpec {
 
         let schema = settings.schema.as_deref();
         let command = config::command_for_job_id(&self.command);
+        // Hosts whose clocks agree may well start in the same millisecond.
+        let (random, ..) = uuid::Uuid::new_v4().as_fields();
         start.identity = StartIdentity {
-            // Hosts whose clocks agree may well start in the same millisecond.
-            id: uuid::Uuid::new_v4().as_fields().0.into(),
+            id: StartId::new(random.into(), self.claim.terms.is_shared()),
             host: who.host.clone(),
             user: who.user.clone(),
             job: JobIdentity::new(who, &command, schema),
@@ -204,9 +205,6 @@ impl RunSpec {
                 schema,
             )),
         };
-        if self.claim.terms.is_shared() {
-            start.allow_overlap();
-        }
 
         Some(start)
     }

@@ -25,7 +25,9 @@ use crate::records::{
     BegunRun, CommandDifference, Declaration, DueRecord, Missed, Restart, RunRecord, WrongClock,
 };
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
-use crate::records::{Job, JobIdentity, Origin, OverdueEdit, Resolution, Stamp, change_job};
+use crate::records::{
+    Job, JobIdentity, Origin, OverdueEdit, Resolution, Stamp, StartId, change_job,
+};
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::{Clock, HostTime, Moment};
 
@@ -624,7 +626,7 @@ fn the_coverage_has_the_longest_run_and_the_last_maintenance() {
         maintenance: Some(Maintenance {
             from: time(3),
             until: time(4),
-            reporter: Some(5),
+            reporter: Some(StartId::new(5, false)),
         }),
         ..Coverage::default()
     };
@@ -634,13 +636,34 @@ fn the_coverage_has_the_longest_run_and_the_last_maintenance() {
 }
 
 #[test]
+fn repeats_of_a_job_whose_runs_may_overlap() {
+    let text = r#"{"begun":[{"at":1799110800000,"until":1799154000000,"line":1505276350,"start":-8,"host":"web-1"}]}"#;
+    let repeats = Repeats {
+        begun: vec![BegunRun {
+            stamp: night(time(1_799_110_800_000)),
+            start: StartId::new(7, true),
+            host: "web-1".into(),
+        }],
+        ..Repeats::default()
+    };
+    let (schedule, record) = (row(65534, [""; 4]), row(59996, [text, "", "", ""]));
+    let read = Repeats::read(&Rows::from([schedule.clone(), record.clone()]));
+    assert!(read.begun[0].start.may_overlap());
+    assert_eq!(read, repeats);
+
+    let mut written = Rows::from([schedule]);
+    repeats.write(&mut written, NOW);
+    assert_stored(&written, record);
+}
+
+#[test]
 fn repeats_of_a_job_that_was_started_again() {
     let text = r#"{"begun":[{"at":1799110800000,"until":1799154000000,"line":1505276350,"start":7,"host":"web-1"}],"unstarted":5,"stopped":6,"limited":true,"obeyed":false,"restarts":[{"due":1799110800000,"from":"web-1","to":"web-2","limited":true,"told":[42]}]}"#;
     let due = time(1_799_110_800_000);
     let repeats = Repeats {
         begun: vec![BegunRun {
             stamp: night(due),
-            start: 7,
+            start: StartId::new(7, false),
             host: "web-1".into(),
         }],
         unstarted: 5,

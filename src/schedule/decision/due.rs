@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::start::{Admission, RunPolicy, StartIdentity, Trigger};
-use crate::records::{Calendar, JobEndCause, Stamp};
+use crate::records::{Calendar, JobEndCause, Stamp, StartId};
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
@@ -128,7 +128,7 @@ impl ScheduledStart {
             trigger: Trigger::Scheduler,
             policy: RunPolicy::default(),
             identity: StartIdentity {
-                id: started.unix_millis(),
+                id: StartId::new(started.unix_millis(), false),
                 ..StartIdentity::default()
             },
             admission: Admission::default(),

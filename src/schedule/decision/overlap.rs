@@ -13,13 +13,8 @@ use crate::records::Job;
 use crate::system::moment::StoreTime;
 
 impl ScheduledStart {
-    /// Makes this an invocation with `--shared`. The sign of its id shows that in the record of its run.
-    pub(crate) fn allow_overlap(&mut self) {
-        self.identity.id = -1 - self.identity.id.abs();
-    }
-
     pub(crate) fn may_overlap(&self) -> bool {
-        is_id_of_overlapping_run(self.identity.id)
+        self.identity.id.may_overlap()
     }
 
     /// Returns how long after dblock's start a run that is still going counts as a success.
@@ -34,10 +29,6 @@ impl ScheduledStart {
     }
 }
 
-fn is_id_of_overlapping_run(id: i64) -> bool {
-    id < 0
-}
-
 impl Job {
     /// Returns whether the job's last run had `--shared`.
     pub(crate) fn has_overlapping_runs(&self) -> bool {
@@ -46,7 +37,7 @@ impl Job {
         };
         let last_run = self.last_run();
         let is_outdated = last_run.is_some_and(|run| run.had_job && run.due > begun.stamp.at);
-        is_id_of_overlapping_run(begun.start) && !is_outdated
+        begun.start.may_overlap() && !is_outdated
     }
 
     /// Returns whether a lease belongs to a run of this job, and not to another reader of its key. A long

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::preference::{HostOrder, Preference};
-use crate::records::{JobIdentity, Origin};
+use crate::records::{JobIdentity, Origin, StartId};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// What has caused an invocation.
@@ -77,7 +77,7 @@ pub(crate) struct RunPolicy {
 /// What distinguishes an invocation from other invocations of the same key.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct StartIdentity {
-    pub id: i64,
+    pub id: StartId,
     pub job: JobIdentity,
     pub origin: Option<Origin>,
     /// The host's full name, and the user who runs dblock.
