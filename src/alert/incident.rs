@@ -9,7 +9,7 @@ use super::memory::Causes;
 use super::notification::{Alert, Notification};
 use super::sent::Sent;
 use crate::health::{AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts};
-use crate::records::{LedgerEntry, SentAs};
+use crate::records::{Job, LedgerEntry, SentAs};
 use crate::system::moment::StoreTime;
 
 /// How long an incident may last before it is sent again. Whatever waits for the next reminder waits
@@ -109,10 +109,15 @@ impl Incident<'_> {
         let sent = Sent::from_entry(&self.entry);
 
         // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
+        // An overlapping run that has closed its due time may yet fail.
+        let is_unfinished = self
+            .facts
+            .schedule
+            .is_some_and(Job::is_closed_by_unfinished_run);
         let is_merely_due = sent
             .kind()
             .is_some_and(|kind| kind != DiagnosisKind::Mismatch)
-            && self.facts.is_due()
+            && (self.facts.is_due() || is_unfinished)
             && !self.is_retired_or_resolved();
         let awaits_success =
             (is_running || is_merely_due) && !self.has_succeeded_since_last_message();

@@ -37,7 +37,7 @@ impl NewGap {
             return None;
         };
         let (last_sent, _) = entry.sent_misses().unwrap_or_default();
-        if missed.last == last_sent {
+        if missed.last == last_sent || facts.are_overlapping_runs_failing() {
             return None;
         }
 

@@ -1,6 +1,5 @@
 //! `dblock gc`: deletes expired leases and old history.
 
-use std::slice;
 use std::time::Duration;
 
 use anyhow::Error;
@@ -10,7 +9,6 @@ use crate::cli::GcArgs;
 use crate::durations::HistoryKeep;
 use crate::exit::Exit;
 use crate::output::{self, ProgressLine};
-use crate::records::change_job;
 use crate::store::Feature;
 use crate::system::clock;
 
@@ -61,14 +59,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
                 "expired: {}\n",
                 output::describe_removed_lease(row)
             ))?;
-            if row.is_shared() {
-                let rule = |rows: &mut _, now| {
-                    change_job(rows, &row.grant.key, now, |job, _| {
-                        job.note_dead_overlapping_runs(slice::from_ref(row))
-                    });
-                };
-                session.ask(|store| store.amend(&row.grant.key, rule))?;
-            }
+            session.ask(|store| store.note_removed_lease(row))?;
         }
         expired += swept.expired.len() as u64;
         closed += swept.closed;

@@ -42,6 +42,12 @@ impl<'a> Facts<'a> {
             .is_some_and(|state| is_in_history || state.has_overlapping_runs())
     }
 
+    /// Returns whether a job with overlapping runs is failing. Its gaps wait for a success, because MISSED says
+    /// that it works.
+    pub(crate) fn are_overlapping_runs_failing(&self) -> bool {
+        self.has_overlapping_runs() && self.has_failed()
+    }
+
     /// Returns the rows that bear on the job's state now. An overlapping run no longer does once the
     /// schedule has moved on from its due time.
     pub(crate) fn current_rows(&self) -> impl Iterator<Item = &'a Holder> + use<'a> {
@@ -104,7 +110,7 @@ impl<'a> Facts<'a> {
         {
             let took = in_history
                 .and_then(|run| run.took)
-                .or(schedule.last_duration());
+                .or(schedule.duration_of_last_success());
             return Some(Success {
                 at,
                 host: host.to_owned(),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::lock::rules::Rows;
-use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
+use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, State, Ttl, Waiter};
 use crate::records::{Condition, Job, Mark, MarkCheck, change_job};
 use crate::schedule::{CheckIn, CheckedIn, ScheduledStart, Sighting, Stage};
 use crate::store::check_out;
@@ -41,10 +41,10 @@ pub(crate) enum Call {
     /// Record the end of a scheduled run in its schedule, then release the lease. The store may keep
     /// the context too, and then ignores [`Call::KeepContext`].
     FinishScheduled(Box<ScheduledStart>, End, Box<Entry>, RunContext),
-    /// Record a success in the schedule for an overlapping run that is still going, and keep its lease.
+    /// Close the due time of an overlapping run that is still going, and keep its lease.
     CountAsSuccess(Box<ScheduledStart>, Box<Entry>),
-    /// Record the due times of the overlapping runs whose leases have expired. A failure is not reported.
-    NoteDeadRuns(Key),
+    /// Record the death of an overlapping run, if its expired lease is still there.
+    NoteDeadRun(Grant),
     /// Remember the success of `--once`, then release the lease.
     FinishOnce(Box<Entry>),
     /// Record the end of a lease that is already over.
@@ -91,7 +91,7 @@ pub(crate) enum Reply {
     /// To [`Call::CountAsSuccess`].
     CountedAsSuccess(Result<()>),
     /// To [`Call::Record`], [`Call::KeepOutput`], [`Call::KeepContext`], [`Call::NoteHost`] and
-    /// [`Call::NoteDeadRuns`].
+    /// [`Call::NoteDeadRun`].
     Recorded(Result<()>),
     /// To [`Call::Skip`].
     Skipped(Result<()>),
@@ -158,15 +158,15 @@ impl Call {
                 confirm_end_on_replicas(store, answer)
             }
             Self::CountAsSuccess(start, entry) => {
-                Reply::CountedAsSuccess(store.note_run(&entry, &start))
-            }
-            Self::NoteDeadRuns(key) => {
+                let key = &entry.grant.key;
                 let rule = |rows: &mut Rows, now| {
-                    change_job(rows, &key, now, Job::note_dead_overlapping_runs)
+                    change_job(rows, key, now, |job, _| {
+                        job.note_run_still_going(&entry, &start)
+                    })
                 };
-                store.amend(&key, rule).ok();
-                Reply::Recorded(Ok(()))
+                Reply::CountedAsSuccess(store.amend_for(Amendment::EndOfRun, key, rule).map(drop))
             }
+            Self::NoteDeadRun(grant) => Reply::Recorded(note_dead_run(store, &grant)),
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
             Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),
             Self::KeepContext(grant, context) => {
@@ -192,6 +192,19 @@ impl Call {
             }
         }
     }
+}
+
+/// Another host may have taken the lease over since it was seen, and has then noted the run itself.
+fn note_dead_run(store: &mut dyn Backend, grant: &Grant) -> Result<()> {
+    let rule = |rows: &mut Rows, now| {
+        change_job(rows, &grant.key, now, |job, holders| {
+            let is_dead = |row: &&Holder| row.grant == *grant && row.state == State::Expired;
+            if let Some(lease) = holders.iter().find(is_dead) {
+                job.note_dead_overlapping_run(lease);
+            }
+        })
+    };
+    store.amend(&grant.key, rule).map(drop)
 }
 
 fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<Job>>> {

@@ -37,6 +37,9 @@ pub(crate) const ROSTER_SLOT: u16 = SHARED_SLOTS.start - 7;
 /// The slot of the crontab lines that declarations have replaced.
 pub(crate) const MOVES_SLOT: u16 = SHARED_SLOTS.start - 8;
 
+/// The slot of the real last success of a job whose runs may overlap.
+pub(crate) const LATE_RUNS_SLOT: u16 = SHARED_SLOTS.start - 9;
+
 /// The slots of the pages of a ledger, under the key of a recipient of alerts.
 pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..SERVICE_SLOT;
 
@@ -58,9 +61,10 @@ struct RecordSlot {
 
 /// The journal is written before the schedule, because it is the row that others compete for, and a
 /// run that the schedule already has is not recorded again. The coverage is written last, because it
-/// hands its gaps over to the journal.
+/// hands its gaps over to the journal. The late runs come first, so that no reader finds a run that is
+/// still going in the schedule without them.
 #[rustfmt::skip]
-const RECORDS: [RecordSlot; 12] = [
+const RECORDS: [RecordSlot; 13] = [
     RecordSlot { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
     RecordSlot { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
     RecordSlot { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
@@ -73,6 +77,7 @@ const RECORDS: [RecordSlot; 12] = [
     RecordSlot { slot: SERVICE_SLOT,    of_schedule: false, retired: true,  write: 10 },
     RecordSlot { slot: ROSTER_SLOT,     of_schedule: true,  retired: true,  write: 11 },
     RecordSlot { slot: MOVES_SLOT,      of_schedule: true,  retired: true,  write: 12 },
+    RecordSlot { slot: LATE_RUNS_SLOT,  of_schedule: true,  retired: true,  write: 0 },
 ];
 
 #[cfg(any(feature = "net", feature = "sqlite"))]

@@ -15,6 +15,7 @@ use super::gaps::{Gaps, Missed};
 use super::job::{Done, Evidence, Job, JobOptions, Resolution, RunProgress};
 use super::job_identity::JobIdentity;
 use super::last_result::{LastResult, SuccessBegin};
+use super::late_runs::{LateRuns, RealSuccess};
 use super::moves::Moves;
 use super::origins::{
     AbsentPreferredHost, DoubleStart, Origin, Origins, RunOrigin, WatchList, WatchedMachine,
@@ -67,6 +68,7 @@ fn generate_job(stored: &Job, rng: &mut Rng) -> Job {
         done: generate_done(stored, rng),
         due_times: generate(rng),
         runs: generate(rng),
+        late_runs: generate(rng),
         wrong_clock: generate(rng),
         gaps: generate(rng),
         coverage: generate(rng),
@@ -192,6 +194,7 @@ generate_fields! {
     JobIdentity { id, shown_id, command, host, schema }
     JobOptions { at_most_once, has_try_limit, wait, preferred_host }
     LastResult { token, due, done, failures, attended, took, failed_at, on, exit, began }
+    LateRuns { due, is_unfinished, success, succeeded, awaited }
     LongRun { took, ended }
     Maintenance { from, until, reporter }
     Missed { count, first, last, total, is_notified }
@@ -200,6 +203,7 @@ generate_fields! {
     Origins { runner, other_line, watch, double_start, out_of_tries, absent_preferred_host }
     OverdueEdit { at, missed }
     Overrun { count, ended, open, skipped }
+    RealSuccess { host, ended, took }
     ReplacedLine { every, grace, offset, alternates, since, next, missed }
     Resolution { by, reason, at, since, interval, success, last_due }
     Restart { due, from, to, is_limited, notified }

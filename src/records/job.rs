@@ -10,6 +10,7 @@ use super::coverage::Coverage;
 use super::due_times::{CommandDifference, DueRecord, WrongClock};
 use super::gaps::Gaps;
 use super::last_result::LastResult;
+use super::late_runs::LateRuns;
 use super::origins::Origins;
 use super::roster::Roster;
 use super::runs::Runs;
@@ -36,6 +37,7 @@ pub struct Job {
     /// The last due times, in the order of their first invocations.
     pub(crate) due_times: Vec<DueRecord>,
     pub(crate) runs: Runs,
+    pub(crate) late_runs: LateRuns,
     pub(crate) wrong_clock: Option<WrongClock>,
     pub(crate) gaps: Gaps,
     pub(crate) coverage: Coverage,
@@ -66,7 +68,7 @@ pub(crate) struct Done {
     /// The end of the last success, or else when the job became known. After a resolution, this is when
     /// a success for the resolved due time would have ended.
     pub since: StoreTime,
-    /// The host of the last success, and when it was recorded. [`Job::last_success`] has the real end.
+    /// The host of the last success, and when it was recorded. Show [`Job::last_success`] instead.
     pub success: Option<(String, StoreTime)>,
     /// The due time of the last success with `--every`. See [`Job::due_times_of_last_success`].
     pub due: Option<HostTime>,
@@ -129,6 +131,7 @@ impl Job {
             },
             due_times: Vec::new(),
             runs: Runs::default(),
+            late_runs: LateRuns::default(),
             wrong_clock: None,
             gaps: Gaps::default(),
             coverage: Coverage::default(),
@@ -230,6 +233,7 @@ impl Job {
         if run.succeeded() {
             self.done.success = Some((run.claimant.host.clone(), self.now));
             self.done.resolution = None;
+            self.late_runs = LateRuns::default();
         }
         if run.succeeded() || !self.is_known {
             self.done.since = self.now;

@@ -6,6 +6,7 @@ use super::format::ledger::Ledger;
 use super::job::Job;
 use super::job_identity::JobIdentity;
 use super::last_result::SuccessBegin;
+use super::late_runs::LateRuns;
 use super::runs::Restart;
 use super::stamp::Stamp;
 use crate::lock::{Key, Token};
@@ -140,8 +141,40 @@ impl Job {
         })
     }
 
-    /// Returns the host of the last success, and its end.
+    /// Returns the host and the end of the last run that has really succeeded.
     pub(crate) fn last_success(&self) -> Option<(&str, StoreTime)> {
+        let Some(late_runs) = self.current_late_runs() else {
+            return self.last_success_in_schedule();
+        };
+        let success = late_runs.success.as_ref()?;
+        Some((&success.host, success.ended))
+    }
+
+    pub(crate) fn duration_of_last_success(&self) -> Option<Duration> {
+        match self.current_late_runs() {
+            Some(late_runs) => late_runs.success.as_ref()?.duration(),
+            None => self.last_duration(),
+        }
+    }
+
+    /// Returns whether the schedule's last success is an overlapping run that has not really succeeded.
+    pub(crate) fn is_closed_by_unfinished_run(&self) -> bool {
+        self.current_late_runs().is_some_and(|it| it.is_unfinished)
+    }
+
+    /// Returns the record of late runs, unless a host with 0.6.0 has outdated it by a success or by `retire`.
+    fn current_late_runs(&self) -> Option<&LateRuns> {
+        let due = self.late_runs.due?;
+        let is_from_before_retirement = !self.has_success_or_resolution()
+            && self.times.retired_at > Some(due.taken_as_store_time());
+        if Some(due) < self.done.due || is_from_before_retirement {
+            return None;
+        }
+        Some(&self.late_runs)
+    }
+
+    /// Like [`Self::last_success`], but this may be an overlapping run that was still going.
+    pub(crate) fn last_success_in_schedule(&self) -> Option<(&str, StoreTime)> {
         let (host, recorded_at) = self.done.success.as_ref()?;
         Some((host, self.end_of_late_success().unwrap_or(*recorded_at)))
     }

@@ -230,7 +230,9 @@ impl TestKey {
     }
 
     pub(super) fn record_run_end(&mut self, entry: &Entry, start: &ScheduledStart, now: Now) {
-        self.change(now, |job| job.check_out(entry, start));
+        change_job(&mut self.rows, &key_name(), now, |job, holders| {
+            job.check_out(entry, start, holders)
+        });
     }
 
     pub(super) fn record_unscheduled_run_end(&mut self, entry: &Entry, now: Now) {

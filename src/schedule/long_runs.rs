@@ -56,6 +56,11 @@ impl Job {
     /// Counts the due times that have passed during a successful run.
     pub(super) fn overrun_after(&self, entry: &Entry, start: &ScheduledStart) -> Option<Overrun> {
         let mut overrun = self.coverage.overrun;
+        // An overlapping run keeps no due time from having its own.
+        if start.may_overlap() {
+            return overrun;
+        }
+
         // The last due time that a run has outlasted usually gets the next run.
         if let Some(overrun) = &mut overrun
             && let Some(open) = overrun.open.take()

@@ -5,16 +5,12 @@ use std::iter::successors;
 use std::time::Duration;
 
 use super::decision::due::{Every, MINUTE, ScheduledStart, default_grace};
-use crate::lock::{Holder, State, to_millis};
+use crate::lock::{Holder, to_millis};
 use crate::records::{Calendar, Job, Missed};
 use crate::system::moment::StoreTime;
 
 /// The maximum number of cron due times counted in one gap. Each costs a calendar search.
 pub(crate) const MISSED_MAX: usize = 1000;
-
-/// A lease that is this close to its end counts as expired. Its job has been stopped by then, and the
-/// grant that follows a check-in may replace it.
-const LAST_MOMENT: Duration = Duration::from_secs(1);
 
 /// How serious missed due times are, least serious first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,7 +52,7 @@ impl Job {
 
         // The servers of a quorum each have their own clock.
         let records_end_earlier = self
-            .last_success()
+            .last_success_in_schedule()
             .is_none_or(|(_, last)| last + MINUTE < at);
         if records_end_earlier {
             return true;
@@ -212,29 +208,6 @@ impl Job {
             None => self.done.since,
         };
         (due > known_since).then_some(due)
-    }
-
-    /// Notes the runs whose leases have expired. The next grant removes those leases.
-    pub(crate) fn note_dead_overlapping_runs(&mut self, holders: &[Holder]) {
-        for row in holders {
-            let is_dead =
-                row.state == State::Expired || (row.is_silent() && row.remaining < LAST_MOMENT);
-            if is_dead && let Some(due) = self.due_time_of_overlapping_run(row) {
-                self.note_lost_run(due);
-            }
-        }
-    }
-
-    /// Makes a gap of a due time whose run has had no success. For one that is still open, the next
-    /// success does that.
-    pub(super) fn note_lost_run(&mut self, due: StoreTime) {
-        let is_known = self
-            .gaps
-            .spans()
-            .any(|(first, last)| (first..=last).contains(&due));
-        if due < self.first_open_due_time() && !is_known {
-            self.gaps.add(Missed::single(due));
-        }
     }
 
     /// Returns the due times that have had no success so far, if the job is overdue.

@@ -35,7 +35,7 @@ impl Job {
     /// has kept from being expected.
     pub(super) fn open_replaced_due_times(&self) -> impl Iterator<Item = Stamp> {
         let last_done = self
-            .last_success()
+            .last_success_in_schedule()
             .map(|(_, at)| at)
             .max(self.resolved_at());
         self.due_times

@@ -124,10 +124,10 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
         Call::CheckIn(_) => Reply::CheckedIn(Err(error)),
         Call::CheckMark(_) => Reply::MarkChecked(Err(error)),
         Call::CountAsSuccess(..) => Reply::CountedAsSuccess(Err(error)),
-        Call::KeepContext(..) | Call::NoteHost(_) | Call::NoteDeadRuns(_) => {
-            Reply::Recorded(Ok(()))
+        Call::KeepContext(..) | Call::NoteHost(_) => Reply::Recorded(Ok(())),
+        Call::Record(_) | Call::KeepOutput(..) | Call::NoteDeadRun(_) => {
+            Reply::Recorded(Err(error))
         }
-        Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
         Call::Wait(..) => Reply::Queued(Err(error)),
         Call::Peek(..) => Reply::Peeked { is_intact: false },

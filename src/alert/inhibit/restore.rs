@@ -47,17 +47,22 @@ impl SeenSuccess {
 
             // After `resolve` the store still lacks the success. Remember the success, because a
             // second restore would undo only the resolution.
-            if state.last_success().is_none_or(|(_, at)| at < seen.at) {
+            if state
+                .last_success_in_schedule()
+                .is_none_or(|(_, at)| at < seen.at)
+            {
                 seen.lost_since = None;
                 return Some(seen);
             }
         }
 
-        let (host, at) = state.last_success()?;
+        let (host, at) = state.last_success_in_schedule()?;
+        // An overlapping run may leave its gap after those of later ones.
+        let last_miss = state.gaps.spans().map(|(_, last)| last).max();
         Some(Self {
             at,
             host: host.to_owned(),
-            last_miss: state.gaps.last.unwrap_or_default().last,
+            last_miss: last_miss.unwrap_or_default(),
             lost_since: None,
         })
     }

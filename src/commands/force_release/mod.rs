@@ -272,6 +272,9 @@ impl Eviction<'_> {
         if released == Released::NotHeld {
             return Ok(false);
         }
+        if entry.is_some() {
+            self.session.ask(|store| store.note_removed_lease(row))?;
+        }
 
         self.report_freed(word, row, locking_session.as_ref());
         if self.args.now

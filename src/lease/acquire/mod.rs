@@ -293,7 +293,14 @@ impl Acquisition {
         {
             return self.on_intent_declared(now);
         }
-        if let (Purpose::BeforeTakeover(slot), Reply::Recorded(_)) = (&purpose, &reply) {
+        if let (Purpose::BeforeTakeover(slot), Reply::Recorded(noted)) = (&purpose, &reply) {
+            // The takeover would remove the only trace of the dead run.
+            if let Err(error) = noted
+                && error.is_outage()
+            {
+                self.retries.forget_takeover();
+                return self.on_store_error(error.clone(), now);
+            }
             if self.aborted.is_some() {
                 return self.end_after_abort(now);
             }

@@ -97,10 +97,10 @@ impl Acquisition {
         {
             let slot = expired.slot;
             let is_shared = expired.is_shared();
-            self.retries.note_takeover(expired);
+            self.retries.note_takeover(expired.clone());
             // The lease may be the only trace of an overlapping run that has died.
             if is_shared {
-                let call = Call::NoteDeadRuns(self.wanted.key.clone());
+                let call = Call::NoteDeadRun(expired);
                 return self.call_store_for(Purpose::BeforeTakeover(slot), call, now);
             }
             return self.acquire_unless_marked(Some(slot), now);

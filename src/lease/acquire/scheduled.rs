@@ -126,6 +126,10 @@ impl Acquisition {
                 for success in holders.iter().filter(|row| row.state == State::Done) {
                     self.stray_rows.add_outdated(success);
                 }
+                // An attempt at a random slot could replace a dead run's lease unnoticed.
+                if start.may_overlap() && holders.iter().any(Holder::is_abandoned) {
+                    return self.read_rows(now);
+                }
                 self.check_in_or_acquire(now)
             }
             (Some(Pending::Grant(grant, sent)), skip_reason) => {

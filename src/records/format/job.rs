@@ -71,6 +71,7 @@ impl Job {
         Journal::read(rows).fill(&mut job);
         job.times.moves = JobRecord::read(rows);
         job.coverage = JobRecord::read(rows);
+        job.late_runs = JobRecord::read(rows);
         job.evidence.origins = JobRecord::read(rows);
         job.evidence.variants = JobRecord::read(rows);
         job.roster = Roster::read(rows, job.revision);
@@ -89,6 +90,7 @@ impl Job {
             resolution.write(rows, now);
         }
         self.coverage.write(rows, now);
+        self.late_runs.write(rows, now);
         self.evidence.origins.write(rows, now);
         self.evidence.variants.write(rows, now);
         // A job that is just being created has neither.

@@ -1,9 +1,12 @@
 //! The records that hold one part of a job as it is: their slots, and what each drops from a full row.
 
 use super::codec::{self, JobRecord, ROW_CHARS, Record};
-use crate::lock::{COVERAGE_SLOT, MOVES_SLOT, ORIGINS_SLOT, RESOLUTION_SLOT, VARIANTS_SLOT};
+use crate::lock::{
+    COVERAGE_SLOT, LATE_RUNS_SLOT, MOVES_SLOT, ORIGINS_SLOT, RESOLUTION_SLOT, VARIANTS_SLOT,
+};
 use crate::records::coverage::Coverage;
 use crate::records::job::Resolution;
+use crate::records::late_runs::LateRuns;
 use crate::records::moves::Moves;
 use crate::records::origins::{Origins, WatchList};
 use crate::records::variants::Variants;
@@ -65,3 +68,13 @@ impl JobRecord for Moves {
 }
 
 impl Record for Moves {}
+
+impl JobRecord for LateRuns {
+    const SLOT: u16 = LATE_RUNS_SLOT;
+}
+
+impl Record for LateRuns {
+    fn drop_least_important(&mut self) -> bool {
+        codec::drop_first(&mut self.succeeded)
+    }
+}

@@ -28,6 +28,7 @@ use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs
 use crate::records::{
     Job, JobIdentity, Origin, OverdueEdit, Resolution, Stamp, StartId, change_job,
 };
+use crate::records::{LateRuns, RealSuccess};
 use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::{Clock, HostTime, Moment};
 
@@ -733,6 +734,23 @@ fn moves_of_a_job() {
     };
     let json = r#"{"declared":[1505276350],"replaced":[[4026929240,7]],"updated":9}"#;
     assert_record(59992, json, &moves);
+}
+
+#[test]
+fn late_runs_of_a_job_whose_runs_may_overlap() {
+    let late_runs = LateRuns {
+        due: Some(time(1)),
+        is_unfinished: true,
+        success: Some(RealSuccess {
+            host: "web-1".into(),
+            ended: time(2),
+            took: Some(3),
+        }),
+        succeeded: vec![time(4)],
+        awaited: Some(time(5)),
+    };
+    let json = r#"{"due":1,"unfinished":true,"success":{"host":"web-1","ended":2,"took":3},"succeeded":[4],"awaited":5}"#;
+    assert_record(59991, json, &late_runs);
 }
 
 #[test]

@@ -33,7 +33,7 @@ impl Job {
         }
 
         // A success that counted would have moved this time. A resolution hides when the job became known.
-        let known_since = match (self.last_success(), &self.done.resolution) {
+        let known_since = match (self.last_success_in_schedule(), &self.done.resolution) {
             (Some((_, at)), _) => Some(at),
             (None, None) => Some(self.done.since),
             (None, Some(_)) => None,

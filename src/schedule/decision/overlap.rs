@@ -1,8 +1,8 @@
 //! Jobs with `--shared`, whose runs may overlap.
 //!
 //! Every start can get a lease, so the record of `--at-most-once` picks the one that runs. The schedule
-//! still sees one run after another, because a run that is still going counts as a success shortly
-//! before the next due time. If it then fails or dies, its due time becomes a gap.
+//! still sees one run after another, because a run that is still going closes its due time shortly before
+//! the next one. `schedule/late_runs/` records that, and what becomes of the run.
 
 use std::time::Duration;
 
@@ -17,9 +17,15 @@ impl ScheduledStart {
         self.identity.id.may_overlap()
     }
 
-    /// Returns how long after dblock's start a run that is still going counts as a success.
+    /// Returns how long after dblock's start a run that is still going closes its due time.
     pub(crate) fn time_until_counted_as_success(&self) -> Option<Duration> {
         self.may_overlap().then(|| self.time_to_next_due() * 3 / 4)
+    }
+
+    /// Returns whether it is too late for an overlapping run to begin after `waited`, because a fresh start would
+    /// get a later due time. The job may pick its work by the clock, and would then do that due time's.
+    pub(crate) fn is_outside_its_period(&self, waited: Duration) -> bool {
+        self.may_overlap() && self.every.due_time_of(self.started + waited) > self.due_at
     }
 
     /// Returns the rows that bear on this invocation. The job's earlier runs are not in its way.
@@ -51,6 +57,15 @@ impl Job {
     pub(crate) fn has_moved_on_from(&self, row: &Holder) -> bool {
         self.due_time_of_overlapping_run(row)
             .is_some_and(|due| due < self.first_open_due_time())
+    }
+
+    /// Returns whether a lease belongs to an overlapping run that has outlasted its period while the job fails.
+    /// Such a run leaves its due time open, and must not keep the job from becoming overdue.
+    pub(super) fn is_late_run_of_failing_job(&self, row: &Holder) -> bool {
+        self.failed_at().is_some()
+            && self
+                .due_time_of_overlapping_run(row)
+                .is_some_and(|due| self.next_due(due) <= self.now)
     }
 
     pub(in crate::schedule) fn due_time_of_overlapping_run(

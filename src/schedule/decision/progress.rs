@@ -124,7 +124,8 @@ impl Job {
     pub(in crate::schedule) fn note_holders(&mut self, holders: &[Holder]) {
         let run = holders
             .iter()
-            .find(|row| row.is_running() && !self.has_moved_on_from(row));
+            .filter(|row| row.is_running() && !self.has_moved_on_from(row))
+            .find(|row| !self.is_late_run_of_failing_job(row));
         self.progress.running = run.map(|run| run.held);
         self.progress.has_run_too_long = match run {
             Some(run) if self.is_lease_of_job(run, None) => !self.takes_usual_time(run),

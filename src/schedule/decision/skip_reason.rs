@@ -208,6 +208,10 @@ impl Job {
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
+        if self.is_closed_by_unfinished_run() && self.done.due == Some(start.due_at) {
+            return None;
+        }
+
         let done_row = rows
             .iter()
             .filter(|row| row.state == State::Done)
@@ -248,7 +252,7 @@ impl Job {
         })
     }
 
-    pub(super) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
+    pub(in crate::schedule) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
         self.tries_for_due_time(start)
             .is_some_and(|tried| tried.is_done)
             || self.due_record(start).is_some_and(|record| record.is_done)

@@ -123,6 +123,15 @@ impl dyn Backend + '_ {
         self.amend_for(Amendment::EndOfRun, &entry.grant.key, rule)
             .map(drop)
     }
+
+    /// Records the end of an overlapping run whose lease the caller has removed. Any other lease costs no call.
+    pub(crate) fn note_removed_lease(&mut self, lease: &Holder) -> Result<()> {
+        if !lease.is_shared() {
+            return Ok(());
+        }
+        let rule = |rows: &mut Rows, now| check_out::record_dead_run(rows, lease, now);
+        self.amend(&lease.grant.key, rule).map(drop)
+    }
 }
 
 /// Leases and blocks.

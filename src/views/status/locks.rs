@@ -167,16 +167,21 @@ fn row(line: &LockLine<'_>, overview: &Overview) -> (Vec<String>, Tone) {
 
 /// Returns when and where a job last succeeded, and how often it is due.
 pub(crate) fn describe_last_success(schedule: &Job, now: HostTime) -> String {
-    let at = format_time_with_zone(schedule.done.since, now);
     let every = format_frequency(schedule);
     if let Some(resolution) = &schedule.done.resolution {
         let at = format_time_with_zone(resolution.at, now);
         return format!("resolved {at}, due {every}");
     }
 
-    match schedule.last_host() {
-        Some(host) => format!("last ok {at} on {host}, due {every}"),
-        None => format!("no success since {at}, due {every}"),
+    match schedule.last_success() {
+        Some((host, at)) => {
+            let at = format_time_with_zone(at, now);
+            format!("last ok {at} on {host}, due {every}")
+        }
+        None => {
+            let at = format_time_with_zone(schedule.done.since, now);
+            format!("no success since {at}, due {every}")
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fs;
 
 use nix::sys::signal::Signal::SIGKILL;
+use serde_json::Value;
 
 use crate::support::fleet::{Fleet, due_half_a_day_ago};
 use crate::support::running::Running;
@@ -10,6 +11,9 @@ use crate::support::store::Gate;
 use crate::support::wait;
 
 const MINUTELY: &str = "--every '* * * * *'";
+
+const EXPIRE_LEASES: &str =
+    "UPDATE dblock_lock SET expire_at = expire_at - ttl_ms WHERE slot BETWEEN 60000 AND 60999";
 
 /// Words that would be wrong in a message about a dispatcher.
 const NOT_FOR_DISPATCHERS: [&str; 5] = [
@@ -50,18 +54,26 @@ impl Site {
         }
     }
 
-    /// Starts the run for 03:00, which lasts until the gate opens, and waits until it counts as a success.
+    /// Starts the run for 03:00, which lasts until the gate opens, and waits until it has closed its due time.
     /// It starts late, because those three quarters of the remaining time pass on the real clock.
     fn start_long_run(&self, ending: &str) -> Running {
         self.fleet.at("01-04 03:00:44");
         let task = format!("echo $$; {}; {ending}", self.gate.wait());
         let mut run = self.start(MINUTELY, &task);
         run.job();
-        wait::until("the run to count as a success", || {
-            let status = self.fleet.dblock("status $K").text().to_owned();
-            wait::check(status.contains("last ok"), status)
+        wait::until("the run to close its due time", || {
+            let due = self.schedule()["due_at"].to_string();
+            wait::check(!due.contains(":00:00"), due)
         });
         run
+    }
+
+    /// Returns the job's entry in `status --json`.
+    fn schedule(&self) -> Value {
+        let status = self.fleet.dblock("status --json $K").json();
+        let mut entries = status.as_array().into_iter().flatten();
+        let schedule = entries.find(|entry| entry["kind"] == "schedule");
+        schedule.cloned().expect("a schedule")
     }
 
     /// Returns the minutes of the due times that have been started.
@@ -191,16 +203,76 @@ fn a_long_run_that_fails_is_reported_once_as_missed() {
 }
 
 #[test]
+fn a_late_failure_pages_although_runs_are_going_and_only_a_real_success_ends_it() {
+    let site = Site::on(Fleet::on_server());
+    let long = site.start_long_run("exit 3");
+    assert_eq!(site.schedule()["last_success_at"], Value::Null);
+
+    let gate = site.fleet.store.gate();
+    let begin = |minute: &str| {
+        site.fleet.at(&format!("01-04 {minute}"));
+        let mut run = site.start(MINUTELY, &format!("echo $$; {}", gate.wait()));
+        run.job();
+        run
+    };
+    let next = begin("03:01");
+    site.gate.open();
+    long.wait().code(3);
+    site.assert_no_alert();
+
+    let last = begin("03:02:05");
+    site.assert_alert(&["trouble critical FAILING", "exit 3"]);
+    site.fleet.dblock("status --check $K").code(2);
+
+    gate.open();
+    next.wait().code(0);
+    last.wait().code(0);
+    let recovery = site.fleet.alerts();
+    assert!(recovery[0].contains("RECOVERED"), "{recovery:?}");
+    assert_eq!(site.schedule()["missed"], 1);
+}
+
+#[test]
+fn each_run_of_a_dead_host_is_counted_once() {
+    let site = Site::on(Fleet::embedded());
+    site.run_at([0]);
+    site.fleet.at("01-04 03:01");
+    site.start(MINUTELY, "exit 1").wait().code(1);
+
+    // The success that ends the failure closes the due times of these runs, and leaves no gap for them.
+    let runs = [2, 3, 4, 5, 6, 7, 8, 9].map(|minute| {
+        site.fleet.at(&format!("01-04 03:0{minute}"));
+        let mut run = site.start(MINUTELY, "echo $$; exec sleep 600");
+        run.job();
+        run
+    });
+    site.run_at([10]);
+    assert_eq!(site.schedule()["missed"], 1);
+
+    for run in runs {
+        run.signal(SIGKILL);
+        run.wait().signal(SIGKILL);
+    }
+    site.fleet.store.query(EXPIRE_LEASES);
+    site.run_at(11..=12);
+    assert_eq!(site.schedule()["missed"], 9);
+}
+
+#[test]
 fn a_long_run_that_dies_is_reported_whoever_removes_its_lease() {
-    for other_command in [None, Some("run --key $K -- true"), Some("gc")] {
+    let other_commands = [
+        None,
+        Some("run --key $K -- true"),
+        Some("gc"),
+        Some("force-release $K --yes"),
+    ];
+    for other_command in other_commands {
         let site = Site::on(Fleet::embedded());
         let long = site.start_long_run("");
         site.run_at([1]);
         long.signal(SIGKILL);
         long.wait().signal(SIGKILL);
-        let expire = "UPDATE dblock_lock SET expire_at = expire_at - ttl_ms \
-                      WHERE slot BETWEEN 60000 AND 60999";
-        site.fleet.store.query(expire);
+        site.fleet.store.query(EXPIRE_LEASES);
         site.assert_no_alert();
 
         if let Some(command) = other_command {
