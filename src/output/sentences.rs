@@ -13,6 +13,10 @@ use crate::store::{Place, StoreError};
 use crate::system::clock;
 use crate::system::moment::HostTime;
 
+/// Why an overlapping run has not begun.
+pub(crate) const HELD_UP_TOO_LONG: &str =
+    "it was held up for too long, and would have run into the next due time";
+
 /// Explains why this host does not run a scheduled job.
 pub(crate) fn explain_skip(
     key: &Key,
@@ -78,6 +82,13 @@ pub(crate) fn explain_skip(
             );
             explain_not_run(key, start, why)
         }
+        SkipReason::OutsidePeriod
+            if start.trigger.rerun().is_some() && start.time_until_period().is_some() =>
+        {
+            let at = format_time_with_zone(start.due_at, clock::host_time());
+            problem!("it is too late to rerun \"{key}\", because it is due again at {at}")
+        }
+        SkipReason::OutsidePeriod => explain_not_run(key, start, HELD_UP_TOO_LONG.to_owned()),
         SkipReason::BeforeDeclaration => {
             let why = problem!(
                 "the job was declared after that time, so it may already have run without dblock",

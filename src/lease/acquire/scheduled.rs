@@ -39,8 +39,21 @@ impl Acquisition {
 
     /// Makes the first call, or the first after a pause.
     pub(super) fn check_in_or_acquire(&mut self, now: Tick) -> Step {
+        if let Some(until) = self.beginning_of_period().filter(|at| now < *at) {
+            return self.pause_within_wait(until, NextCall::Acquire);
+        }
         self.look_for_unreported_run(now)
             .unwrap_or_else(|| self.check_in_or_acquire_at_once(now))
+    }
+
+    /// Returns the moment for which an early start of an overlapping run has to wait. Its job may go by the
+    /// clock, and would repeat the work of the due time before. A rerun does not wait, and is refused.
+    fn beginning_of_period(&self) -> Option<Tick> {
+        let start = self.scheduled_start()?;
+        if start.trigger.rerun().is_some() {
+            return None;
+        }
+        Some(self.started + start.time_until_period()?)
     }
 
     pub(super) fn check_in_or_acquire_at_once(&mut self, now: Tick) -> Step {

@@ -22,6 +22,12 @@ impl ScheduledStart {
         self.may_overlap().then(|| self.time_to_next_due() * 3 / 4)
     }
 
+    /// Returns how long after dblock's start the period of an overlapping run begins, if it was started early.
+    pub(crate) fn time_until_period(&self) -> Option<Duration> {
+        let is_early = self.may_overlap() && self.started < self.due_at;
+        is_early.then(|| self.due_at.since(self.started))
+    }
+
     /// Returns whether it is too late for an overlapping run to begin after `waited`, because a fresh start would
     /// get a later due time. The job may pick its work by the clock, and would then do that due time's.
     pub(crate) fn is_outside_its_period(&self, waited: Duration) -> bool {

@@ -1,6 +1,7 @@
 //! Whether an invocation has to run its job. The reasons to skip are checked in this order: a
 //! retirement, a resolution or a success for the due time, a due time from before the job's declaration, no tries
-//! left, a run in progress, an earlier run under `--at-most-once`, and the end of `--wait`.
+//! left, a run in progress, an earlier run under `--at-most-once`, and the end of `--wait` or of an
+//! overlapping run's period.
 
 use std::time::Duration;
 
@@ -43,6 +44,8 @@ pub(crate) enum SkipReason {
     },
     /// With `--wait`: it is too long after the due time.
     TooLate,
+    /// With `--shared`: the run would begin shortly before the next due time, or even later.
+    OutsidePeriod,
     /// A person has dealt with this due time.
     #[non_exhaustive]
     Resolved {
@@ -86,6 +89,10 @@ impl Job {
     ) -> Option<SkipReason> {
         if self.was_retired_during(start) {
             return Some(SkipReason::Retired);
+        }
+        // The person means the due time that has passed, and must not use up the next one.
+        if start.trigger.rerun().is_some() && start.time_until_period().is_some() {
+            return Some(SkipReason::OutsidePeriod);
         }
 
         let rows = &start.without_overlapping_runs(rows);
@@ -177,7 +184,7 @@ impl Job {
         None
     }
 
-    /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the
+    /// Applies `--at-most-once` and the limits in time, but only while the key is free. Otherwise the
     /// invocation waits as usual: the holder may yet succeed, and an invocation that gives up must
     /// name the holder.
     fn skip_for_run_policy(
@@ -197,6 +204,9 @@ impl Job {
         }
         if start.is_too_late(waited) {
             return Some(SkipReason::TooLate);
+        }
+        if start.is_outside_its_period(waited) {
+            return Some(SkipReason::OutsidePeriod);
         }
         None
     }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::lock::{Entry, Holder, LATE_RUNS_SLOT, State, TimeLimit};
-use crate::records::{Job, StartId, change_job};
+use crate::lock::{Entry, Holder, LATE_RUNS_SLOT, State, TimeLimit, Token};
+use crate::records::{Job, JobEndCause, StartId, change_job};
 use crate::schedule::decision::due::{DAY, MINUTE};
 use crate::schedule::fixtures::{TestKey, at, exited, key_name, lease, now, start};
-use crate::schedule::{ScheduledStart, SkipReason, Stage};
+use crate::schedule::{RerunOptions, ScheduledStart, SkipReason, Stage, Trigger};
 
 struct Run {
     start: ScheduledStart,
@@ -291,4 +291,41 @@ fn a_block_does_not_excuse_a_run_that_had_begun() {
 
     site.outlast(120).end(120, 1, 170);
     assert!(!site.job(170).is_covered_by_maintenance(at(120), at(120)));
+}
+
+#[test]
+fn no_run_begins_in_the_last_fifty_seconds_of_its_hour() {
+    for (seconds, expected) in [(3549, None), (3550, Some(SkipReason::OutsidePeriod))] {
+        let mut key = Site::working().key;
+        let start = key.arrive(&overlapping("web-1", 120)).start;
+        let waited = Duration::from_secs(seconds);
+        let answer = key.check_in_after_wait(&start, Stage::Granted(Token(120)), waited);
+        assert_eq!(answer.skip_reason, expected);
+    }
+}
+
+#[test]
+fn a_rerun_just_before_a_due_time_does_not_use_it_up() {
+    let mut site = Site::failing();
+    let mut rerun = overlapping("web-1", 180);
+    rerun.started = rerun.started - MINUTE / 2;
+    rerun.trigger = Trigger::Rerun(RerunOptions {
+        force: true,
+        despite_at_most_once: true,
+    });
+
+    let answer = site.key.arrive(&rerun);
+    assert_eq!(answer.skip_reason, Some(SkipReason::OutsidePeriod));
+    site.begin(180);
+}
+
+#[test]
+fn a_run_that_is_held_up_after_its_grant_is_missed_and_no_failure() {
+    let mut site = Site::working();
+    site.begin(120).runs[0].start.end_cause = JobEndCause::NeverBegan;
+    site.end(120, 69, 180);
+    assert_eq!(site.job(180).failed_at(), None);
+
+    site.begin(180).end(180, 0, 181);
+    site.assert_gaps(181, &[(120, 120)]);
 }

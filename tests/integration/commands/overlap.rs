@@ -305,6 +305,17 @@ fn a_long_run_hides_neither_failures_nor_a_stopped_cron() {
 }
 
 #[test]
+fn a_start_at_the_end_of_a_minute_waits_for_the_next_one() {
+    let site = Site::on(Fleet::embedded());
+    site.run_at([0]);
+
+    site.fleet.at("01-04 03:00:57");
+    let run = site.start(MINUTELY, "date +%M").wait();
+    run.code(0).stdout("01\n");
+    assert_eq!(site.started(), "00 01");
+}
+
+#[test]
 fn force_release_stops_all_runs() {
     let site = Site::on(Fleet::embedded());
     let every = format!("{MINUTELY} --ttl 9s");
