@@ -7,6 +7,10 @@ use super::kind::{DiagnosisKind, Symptom};
 use crate::lock::Holder;
 use crate::output::sentences::{format_end_time, note_suffix, user_at_host};
 
+/// The advice after a block, for a job with overlapping runs. Each of those does different work.
+pub(super) const CHECK_BLOCKED_TASKS: &str =
+    "check whether a task was due during the block, because it will not be made up";
+
 /// Returns the diagnosis reworded as maintenance, if a block with an end is the only problem.
 pub(crate) fn diagnosis(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagnosis> {
     if kind == DiagnosisKind::Blocked {
@@ -28,7 +32,11 @@ fn diagnosis_during_block(facts: Facts<'_>) -> Option<Diagnosis> {
         user_at_host(who),
         note_suffix(who)
     );
-    let step = "nothing, unless the job has to run before then";
+    let step = if facts.has_overlapping_runs() {
+        "check whether a task is due during the block, because it will not be made up"
+    } else {
+        "nothing, unless the job has to run before then"
+    };
     let unblock = facts.suggester.command_for_key("unblock", facts.key);
     Some(
         Diagnosis::new(DiagnosisKind::Blocked, &headline, step).with_card_command("if so", unblock),
@@ -43,6 +51,9 @@ fn diagnosis_after_block(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagno
         "it was due during a block that ended at {}",
         facts.format_time(end)
     );
+    if facts.has_overlapping_runs() {
+        return Some(Diagnosis::new(kind, &headline, CHECK_BLOCKED_TASKS));
+    }
     let due_again = facts.format_time(schedule.next_due(end));
     let step = format!("nothing, if the job can wait for its next run at {due_again}");
     Some(Diagnosis::new(kind, &headline, &step))

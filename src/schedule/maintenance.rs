@@ -162,7 +162,12 @@ impl Job {
         let due = self.last_open_due_time(end)?;
         let has_had_its_run =
             self.may_serve_due_time(due, self.now) && (is_running || self.failed_at() >= Some(due));
-        if end > self.end_of_wait(due) || has_had_its_run {
+        // No later run makes up for an overlapping one.
+        let loses_earlier_run = self.has_overlapping_runs()
+            && self
+                .last_run()
+                .is_some_and(|run| self.next_due(run.due).taken_as_store_time() < due);
+        if end > self.end_of_wait(due) || has_had_its_run || loses_earlier_run {
             return None;
         }
         Some(due)

@@ -316,6 +316,26 @@ fn a_start_at_the_end_of_a_minute_waits_for_the_next_one() {
 }
 
 #[test]
+fn blocked_minutes_are_not_called_harmless() {
+    let site = Site::on(Fleet::embedded());
+    let assert_advice = |words: &str| {
+        let card = site.fleet.dblock("status $K").text().to_owned();
+        assert!(card.contains(words) && !card.contains("nothing"), "{card}");
+    };
+    site.run_at([0]);
+
+    site.fleet.at("01-04 03:00:05");
+    site.fleet.dblock("block $K --for 2h").code(0).quiet();
+    site.fleet.at("01-04 03:03:20");
+    assert_advice("a task is due during the block");
+
+    site.fleet.dblock("unblock $K").code(0);
+    assert_advice("a task was due during the block");
+    site.run_at([4]);
+    assert_advice("a task was due during the block");
+}
+
+#[test]
 fn force_release_stops_all_runs() {
     let site = Site::on(Fleet::embedded());
     let every = format!("{MINUTELY} --ttl 9s");
