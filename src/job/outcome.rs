@@ -29,6 +29,8 @@ pub enum Unstarted {
     NoProcess,
     /// The deadline had passed, because the machine was suspended or stuck.
     TooLate,
+    /// An overlapping run was held up until the end of its period.
+    OutsidePeriod,
 }
 
 /// How a run ended.

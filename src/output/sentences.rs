@@ -13,10 +13,6 @@ use crate::store::{Place, StoreError};
 use crate::system::clock;
 use crate::system::moment::HostTime;
 
-/// Why an overlapping run has not begun.
-pub(crate) const HELD_UP_TOO_LONG: &str =
-    "it was held up for too long, and would have run into the next due time";
-
 /// Explains why this host does not run a scheduled job.
 pub(crate) fn explain_skip(
     key: &Key,
@@ -88,7 +84,7 @@ pub(crate) fn explain_skip(
             let at = format_time_with_zone(start.due_at, clock::host_time());
             problem!("it is too late to rerun \"{key}\", because it is due again at {at}")
         }
-        SkipReason::OutsidePeriod => explain_not_run(key, start, HELD_UP_TOO_LONG.to_owned()),
+        SkipReason::OutsidePeriod => explain_held_up(key, start),
         SkipReason::BeforeDeclaration => {
             let why = problem!(
                 "the job was declared after that time, so it may already have run without dblock",
@@ -120,6 +116,12 @@ pub(crate) fn advice_on_second_run(start: &ScheduledStart) -> &'static str {
     } else {
         "leave out --every to run it now"
     }
+}
+
+/// Reports that an overlapping run could not begin in its own period.
+pub(crate) fn explain_held_up(key: &Key, start: &ScheduledStart) -> Problem {
+    let why = problem!("it was held up until too close to the next due time");
+    explain_not_run(key, start, why)
 }
 
 /// Reports that this host has given up on a due time.

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use super::result::RunResult;
 use super::spec::RunSpec;
-use crate::job::outcome::Outcome;
+use crate::job::outcome::{Outcome, StartFault, Unstarted};
 use crate::job::supervisor::{Action, Event, Note, Supervisor};
 use crate::lease::Loss;
 use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Claimant, End, Ending, Entry, Key, Kind};
+use crate::output::sentences::explain_held_up;
 use crate::records::Condition;
 use crate::schedule::ScheduledStart;
 use crate::store::RunContext;
@@ -34,7 +35,7 @@ pub(crate) struct HeldRun {
     context: RunContext,
     granted_at: Tick,
     gone_at: Option<Tick>,
-    /// When an overlapping run tells the store that it is still going: see `schedule/decision/overlap.rs`. It is `None`
+    /// When an overlapping run tells the store that it is still going: see `schedule/late_runs/`. It is `None`
     /// while that call is on its way, and once it has succeeded.
     still_going_at: Option<Tick>,
 }
@@ -72,6 +73,19 @@ impl HeldRun {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.granted.sent, now);
         machine.set_standby_deadline(self.granted.standbys_wait_until);
         (machine, first)
+    }
+
+    /// Call this just before the job begins. The answer to the last check-in may have taken long.
+    pub(crate) fn check_period(&self, now: Tick) -> Result<(), StartFault> {
+        match &self.start {
+            Some(start) if start.is_outside_its_period(self.waited + self.time_held(now)) => {
+                Err(StartFault {
+                    kind: Unstarted::OutsidePeriod,
+                    text: explain_held_up(&self.granted.grant.key, start).to_string(),
+                })
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns when the supervisor or [`Self::take_due_call`] has something to do.
@@ -219,5 +233,55 @@ impl HeldRun {
     /// Returns the time from the grant to the end of the job, or until now.
     pub(super) fn time_held(&self, now: Tick) -> Duration {
         self.gone_at.unwrap_or(now) - self.granted_at
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches as _;
+
+    use super::*;
+    use crate::cli::{self, RunOptions};
+    use crate::lock::{Grant, Owner, Token};
+    use crate::records::StartId;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Returns a run of an every-minute job that has got its lease 20s into the minute.
+    fn granted_run(may_overlap: bool) -> HeldRun {
+        let line = ["dblock", "run", "--key", "k", "--", "job"];
+        let matches = cli::command().get_matches_from(line);
+        let args = matches.subcommand_matches("run").expect("a run");
+        let spec = RunSpec::new(&RunOptions::from_arg_matches(args).expect("options"), None);
+
+        let every = cli::parse_every("* * * * *").expect("a schedule");
+        let mut start = ScheduledStart::new(every, 600_000);
+        start.identity.id = StartId::new(1, may_overlap);
+
+        let granted = Granted {
+            grant: Grant {
+                key: spec.claim.key.clone(),
+                slot: 0,
+                owner: Owner::generate(),
+                token: Token(1),
+            },
+            ttl: spec.claim.ttl,
+            sent: clock::now(),
+            former: Vec::new(),
+            waiter: None,
+            standbys_wait_until: None,
+        };
+        HeldRun::new(spec, Claimant::default(), Some(start), granted, 20 * SECOND)
+    }
+
+    #[test]
+    fn only_an_overlapping_run_may_not_begin_in_the_last_tenth_of_its_period() {
+        let run = granted_run(true);
+        assert_eq!(run.check_period(run.granted_at + 33 * SECOND), Ok(()));
+        let late = run.check_period(run.granted_at + 34 * SECOND);
+        assert_eq!(late.expect_err("a fault").kind, Unstarted::OutsidePeriod);
+
+        let run = granted_run(false);
+        assert_eq!(run.check_period(run.granted_at + 90 * SECOND), Ok(()));
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::commands::claim::refusal::Refused;
 use crate::commands::local::daily_mail::{DailyMail, MailRole, REMARK};
 use crate::commands::local::state_file::StateFile;
-use crate::job::outcome::Outcome;
+use crate::job::outcome::{Outcome, Unstarted};
 use crate::lease::acquire::Refusal;
 use crate::lock::Key;
 use crate::schedule::{ScheduledStart, SkipReason};
@@ -92,7 +92,7 @@ impl RunMail {
         if start.is_for_at_most_once_job() {
             self.skipped_due_time.remove();
         }
-        if let Outcome::NotStarted(_) = outcome {
+        if matches!(outcome, Outcome::NotStarted(fault) if fault.kind != Unstarted::OutsidePeriod) {
             return self.program.claim_mail_role(start.started, start.period());
         }
         self.program.reset();

@@ -45,7 +45,7 @@ impl Exit {
                 Unstarted::NotFound => Status::NotFound.into(),
                 Unstarted::NotExecutable => Status::NotExecutable.into(),
                 Unstarted::NoProcess => Status::Internal.into(),
-                Unstarted::TooLate => Status::Unavailable.into(),
+                Unstarted::TooLate | Unstarted::OutsidePeriod => Status::Unavailable.into(),
             },
             Outcome::Unseen => Status::Internal.into(),
             Outcome::Interrupted(sig) => Self::Signal(sig.number()),

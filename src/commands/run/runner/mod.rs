@@ -388,6 +388,7 @@ impl Runner {
 
         let scope = self.run.spec.plan.scope();
         let arguments = self.observer.as_ref().map(Observer::arguments);
+        self.run.check_period(clock::now())?;
         self.setup
             .guard
             .start_with_scope(variables, arguments, deadline, scope)
