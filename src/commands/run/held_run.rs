@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::result::RunResult;
 use super::spec::RunSpec;
 use crate::job::outcome::{Outcome, StartFault, Unstarted};
-use crate::job::supervisor::{Action, Event, Note, Supervisor};
+use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
 use crate::lease::Loss;
 use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
@@ -121,6 +121,12 @@ impl HeldRun {
             self.still_going_at = Some(now + RETRY_PAUSE);
         }
         None
+    }
+
+    /// Returns whether to name the processes that are left. A dispatcher's background tasks are its work.
+    pub(super) fn reports_survivors(&self, why: Survivors) -> bool {
+        let may_overlap = self.start.as_ref().is_some_and(ScheduledStart::may_overlap);
+        !(may_overlap && matches!(why, Survivors::Leftovers))
     }
 
     pub(crate) fn on_note(&mut self, note: &Note) {

@@ -336,6 +336,18 @@ fn blocked_minutes_are_not_called_harmless() {
 }
 
 #[test]
+fn a_background_task_keeps_the_lease_without_a_message() {
+    let site = Site::on(Fleet::embedded());
+    site.fleet.at("01-04 03:00");
+
+    // Any other run reports its leftovers after five seconds.
+    let run = site.start(MINUTELY, "sleep 6 >/dev/null 2>&1 &").wait();
+    run.code(0).quiet();
+    let history = site.fleet.dblock("history --json $K").json();
+    assert!(history[0]["held_ms"].as_u64() >= Some(6000), "{history}");
+}
+
+#[test]
 fn force_release_stops_all_runs() {
     let site = Site::on(Fleet::embedded());
     let every = format!("{MINUTELY} --ttl 9s");

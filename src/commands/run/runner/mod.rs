@@ -336,8 +336,10 @@ impl Runner {
             Action::Terminate(scope) => self.setup.guard.terminate(scope),
             Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_timeout()),
             Action::ReportSurvivors(why) => {
-                self.survivors_to_report = Some(why);
-                self.setup.guard.name_survivors();
+                if self.run.reports_survivors(why) {
+                    self.survivors_to_report = Some(why);
+                    self.setup.guard.name_survivors();
+                }
             }
             Action::StopSelf => {
                 return self.suspend_with_job(|| signals::stop_self(Sig::Tstp.number()));
