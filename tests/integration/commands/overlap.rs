@@ -204,7 +204,7 @@ fn a_long_run_that_fails_is_reported_once_as_missed() {
 
 #[test]
 fn a_late_failure_pages_although_runs_are_going_and_only_a_real_success_ends_it() {
-    let site = Site::on(Fleet::on_server());
+    let site = Site::on(Fleet::embedded());
     let long = site.start_long_run("exit 3");
     assert_eq!(site.schedule()["last_success_at"], Value::Null);
 
@@ -325,7 +325,9 @@ fn blocked_minutes_are_not_called_harmless() {
     site.run_at([0]);
 
     site.fleet.at("01-04 03:00:05");
-    site.fleet.dblock("block $K --for 2h").code(0).quiet();
+    let block = site.fleet.dblock("block $K --for 2h").code(0);
+    let said = block.stderr_text();
+    assert!(!said.contains("postponed"), "{said}");
     site.fleet.at("01-04 03:03:20");
     assert_advice("a task is due during the block");
 
