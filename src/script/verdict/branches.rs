@@ -210,6 +210,6 @@ fn compares_with_0(step: &Step<'_>, variable: &str) -> bool {
     step.is_one_of("[ [[ test") && is_among("-eq = ==", operator) && is_variable(operand, variable)
 }
 
-fn is_variable(word: &str, name: &str) -> bool {
+pub(super) fn is_variable(word: &str, name: &str) -> bool {
     (word.strip_prefix('$')).is_some_and(|rest| rest.trim_matches(['{', '}']) == name)
 }

@@ -5,6 +5,7 @@ use super::branches::{
     ends_in, ends_in_waiver, fails, guards_work, is_judgement, is_remedy, only_asks_for_success,
     split_at_branch, waives_failure, works_only_after_success,
 };
+use super::loops::Condition;
 use super::outline::{Outline, Step};
 use super::work::{GREPS, Kind, writes_file};
 use crate::script::shell::{ShellToken, mentions_any, reads_status};
@@ -82,6 +83,8 @@ pub(super) struct Flow<'t> {
     pub skips_work: bool,
     /// The last part of the script, if it can see a variable that is set here.
     pub ending: Option<&'t [ShellToken]>,
+    /// The one failure after which the next part tries again, such as 75 before `while [ $? -eq 75 ]`.
+    pub retried_status: Option<u8>,
 }
 
 impl<'t> Flow<'t> {
@@ -112,10 +115,15 @@ impl<'t> Flow<'t> {
                 _ => Fate::Lost(Gap::Background),
             };
             self.skips_work = false;
+            self.retried_status = None;
             return self.in_subshell();
         } else if let Some(next) = list.get(at + 1) {
             self.has_pipefail |= mentions_any(next.tokens, &["PIPESTATUS"]);
-            self.fate = self.fate_before(script, next);
+            self.retried_status = status_retried_by(script, next);
+            self.fate = match self.retried_status {
+                Some(_) => self.fate.behind(Gap::LaterCommand),
+                None => self.fate_before(script, next),
+            };
             self.skips_work = works_only_after_success(script, next);
         }
         self
@@ -261,9 +269,17 @@ impl<'t> Flow<'t> {
         Self {
             fate,
             skips_work: self.skips_work && self.has_pipefail,
+            retried_status: self.retried_status.filter(|_| self.has_pipefail),
             ..self
         }
     }
+}
+
+/// If a part is a loop that begins only after one particular failure of the part before it, returns that status.
+fn status_retried_by(script: &Outline<'_>, part: &AndOr<'_>) -> Option<u8> {
+    let status = Condition::of_loop(script, part.tokens)?.repeating_status()?;
+    let is_retried = status != 0 && script.begins_by_reading_status(part.tokens);
+    is_retried.then_some(status)
 }
 
 /// Returns whether a pipeline ends in a test, which asks a question about the whole of it. But

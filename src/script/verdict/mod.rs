@@ -4,18 +4,24 @@
 //! Nothing here guesses from a program's directory or from a word in its name. `roles.rs` does, but
 //! only for advice.
 //!
+//! **These rules are frozen.** A script's text cannot show what its author meant, so a rule that spares one
+//! healthy script tends to hide the failure of another, and any change turns some jobs red or green at an upgrade.
+//! A script that is misjudged can say what it means, with `|| true` or `|| exit`.
+//!
 //! | file | contents |
 //! |---|---|
 //! | `work.rs` | what is a working step |
 //! | `outline.rs` | the steps of one script |
 //! | `fate.rs` | whether a status reaches the script's end, a branch that deals with it, or nothing |
 //! | `branches.rs` | what a script does after `||`, or after a test of the status |
+//! | `loops.rs` | what makes a loop go on, and whether it is a retry |
 //! | `search/` | follows each step's status, and wraps the step if that is lost |
 //! | `wrapper.rs` | the shell code that takes notes |
 //! | `notes.rs` | the verdict that follows from those notes |
 
 mod branches;
 mod fate;
+mod loops;
 mod notes;
 mod outline;
 mod search;

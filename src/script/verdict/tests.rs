@@ -349,12 +349,18 @@ fn only_the_last_try_of_each_run_of_a_loop_counts() {
 #[test]
 fn a_loop_deals_with_the_failures_that_end_it_or_make_it_try_again() {
     let table = "
-        while a | b; do c; done                        => c
+        while a | b; do c; done                        => a c
+        while { a || true; } | b; do c; done           => c
         until a | b; do c; done                        => a c
         while¶! a | b; do c; done                      => a c
         while [ $i -lt 3 ] && ! a | b; do c; done      => a c
         while a | b; [ $? -ne 0 ]; do c; done          => a b c
         while a | b; [ $? -eq 0 ]; do c; done          => c
+        until a; [ $? -gt 0 ]; do c; done              => c
+        while a; [ 0 = $? ]; do c; done                => c
+        while a; ! [ $? -eq 0 ]; do c; done            => a c
+        while a; [ ! $? -eq 0 ]; do c; done            => a c
+        while a; [ $? -ne 0 ]; do¶c¶done               => a c
         a; while [ $? -ne 0 ]; do b; done; c           => b
         a | b; until [ $? = 0 ]; do sleep 1; done; c   => a
         a; while [ -e x ] && [ $? = 1 ]; do :; done    => a";
@@ -365,10 +371,38 @@ fn a_loop_deals_with_the_failures_that_end_it_or_make_it_try_again() {
         ("while ! a | b; do c; done", &[true, false]),
         ("while [ $? -ne 0 ]; do a; b; done", &[true, true]),
         ("for db in x y; do a; echo $?; done", &[false]),
+        ("while a | b; do c; done", &[false, false]),
+        ("while [ $? -eq 0 ]; do a; done", &[false]),
+        ("while ! [ $? -eq 0 ]; do a; done", &[true]),
+        ("until [ -s f ]; do a >f; done", &[true]),
+        ("while [ $i -lt 3 -a ! -e f ]; do a f; done", &[true]),
+        ("while ! [ ! -s f ]; do a f; done", &[false]),
+        ("until [ -s f ]; do a >g; done", &[false]),
+        ("until [ -e f ]; do a; touch f; done", &[false, false]),
     ] {
         let steps = plan(&["sh", "-c", script], &[]).expect(script).steps;
         let retries: Vec<_> = steps.iter().map(|step| step.retry.is_some()).collect();
         assert_eq!(retries, is_retried, "{script}");
+    }
+}
+
+#[test]
+fn only_the_status_that_a_loop_retries_is_excused_before_it() {
+    for (script, is_excused) in [
+        ("a; while [ $? -eq 75 ]; do b; done", true),
+        ("a\nuntil test $? != 75; do b; done", true),
+        ("a; while ! [ $? -ne 75 ]; do b; done", true),
+        ("a | c; while [ $? -eq 75 ]; do b; done", false),
+        ("{ a; c; }; while [ $? -eq 75 ]; do b; done", false),
+        (
+            "for x in 1 2; do a; done; while [ $? = 75 ]; do b; done",
+            false,
+        ),
+    ] {
+        let steps = plan(&["sh", "-c", script], &[]).expect(script).steps;
+        assert_eq!(steps[0].name, "a", "{script}");
+        assert_eq!(steps[0].excused.contains(&75), is_excused, "{script}");
+        assert!(!steps[0].excused.contains(&1), "{script}");
     }
 }
 

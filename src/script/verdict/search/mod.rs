@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use super::branches;
 use super::fate::{self, Fate, Flow, Gap};
+use super::loops::{self, Condition, is_loop};
 use super::notes::{ObservedStep, Retry};
 use super::outline::{Outline, Step};
 use super::work;
@@ -17,7 +18,7 @@ use crate::script::obstacle::Obstacle;
 use crate::script::shell::{self, ShellToken, mentions_any};
 use crate::script::steps::{parse_shell_call, parse_steps};
 use crate::script::syntax::{
-    self, AndOr, Command, CommandKind, Pipeline, Section, SectionKind, is_reserved, span_of,
+    self, AndOr, Command, CommandKind, Pipeline, Section, SectionKind, span_of,
 };
 
 /// How many shells may enclose a step that is looked at.
@@ -220,6 +221,7 @@ impl<'a> Search<'a> {
             is_lenient: scope.has_several_lines,
             skips_work: false,
             ending: None,
+            retried_status: None,
         };
         let place = Place {
             scope,
@@ -450,9 +452,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
     fn visit_loop(&mut self, tokens: &[ShellToken], sections: &[Section<'t>], outer: Place<'t>) {
         let loop_number = self.search.loops;
         self.search.loops += 1;
-        let is_retry = sections
-            .iter()
-            .any(|it| has_own_break(it) || tests_status(it));
+        let is_retry = loops::is_retry(self.outline, tokens, sections);
         let retry = Retry {
             loop_number,
             is_concurrent: outer.scope.is_concurrent,
@@ -462,6 +462,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         place.is_last = false;
         place.scope.is_in_loop = true;
         // Only the status of the last round gets out.
+        place.flow.retried_status = None;
         if !is_retry || !outer.flow.fate.is_dealt_with() {
             place.flow.fate = outer.flow.fate.behind(Gap::LaterCommand);
         }
@@ -469,13 +470,19 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         let first_edit = self.edits.len();
         let mut notes_tries = false;
         for section in sections {
-            let is_condition = section.kind == SectionKind::Condition;
-            // A failure is how `while next | work` ends.
-            if is_condition && !waits_for_success(&tokens[0], section) {
-                continue;
+            let mut place = place;
+            let mut is_tried_again = is_retry;
+            if section.kind == SectionKind::Condition
+                && let Some(condition) = Condition::of_loop(self.outline, tokens)
+            {
+                if condition.ends_at_first_failure() {
+                    continue;
+                }
+                // Even on several lines, the loop's own test of `$?` does not deal with the last failure.
+                place.flow.is_lenient &= !condition.tests_status();
+                is_tried_again |= condition.waits_for_success();
             }
 
-            let is_tried_again = is_retry || is_condition;
             place.scope.retry = is_tried_again.then_some(retry);
             let edit_count = self.edits.len();
             self.visit_section(section, place);
@@ -511,41 +518,4 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         }
         self.visit_list(&syntax::parse(section.tokens).unwrap_or_default(), place);
     }
-}
-
-fn is_loop(sections: &[Section<'_>]) -> bool {
-    sections.iter().any(|it| it.kind == SectionKind::LoopBody)
-}
-
-/// Returns whether a loop goes on until its condition's command succeeds: `until`, `while [ … ] && ! job`, or
-/// `while job; [ $? -ne 0 ]`.
-fn waits_for_success(keyword: &ShellToken, condition: &Section<'_>) -> bool {
-    let list = syntax::parse(condition.tokens).unwrap_or_default();
-    let mut pipelines = list.iter().flat_map(|and_or| &and_or.pipelines);
-    is_reserved(keyword, "until")
-        || is_reserved(&condition.tokens[0], "!")
-        || pipelines.next_back().is_some_and(|last| last.is_negated())
-        || (tests_status(condition)
-            && condition
-                .tokens
-                .iter()
-                .any(|it| it.text == "-ne" || it.text == "!="))
-}
-
-/// Returns whether a section is a condition that reads `$?`. A body that does may go on to other work.
-fn tests_status(section: &Section<'_>) -> bool {
-    section.kind == SectionKind::Condition && shell::reads_status(section.tokens)
-}
-
-/// Returns whether a section has a `break` that does not belong to a loop within it.
-fn has_own_break(section: &Section<'_>) -> bool {
-    fn has_break(list: &[AndOr<'_>]) -> bool {
-        let mut commands = list.iter().flat_map(AndOr::commands);
-        commands.any(|command| match &command.kind {
-            CommandKind::Simple => is_reserved(&command.tokens[0], "break"),
-            CommandKind::Group(list) => has_break(list),
-            CommandKind::Compound(inner) => !is_loop(inner) && inner.iter().any(has_own_break),
-        })
-    }
-    has_break(&syntax::parse(section.tokens).unwrap_or_default())
 }

@@ -61,6 +61,7 @@ impl<'t> ScriptVisit<'_, '_, 't> {
         let is_excused = |&status: &u8| {
             let is_accepted = self.search.setting.accepted.contains(&status);
             last.is_some_and(|program| work::is_harmless(program, status, skips_work))
+                || place.flow.retried_status == Some(status)
                 || (is_accepted && may_be_accepted(step, place, status))
         };
 

@@ -161,7 +161,7 @@ fn only_the_last_try_of_a_loop_that_waits_counts() {
         "set -e; try=bad; until $try | $try; do try=dump; done; dump",
         "try=bad\nwhile ! $try | $try; do\n  try=dump\ndone\ndump",
         "set -- bad dump; bad; while [ $? -ne 0 ]; do try=$1; shift; $try; done; dump",
-        "try=dump; while $try | $try; do try=bad; done; dump",
+        "try=dump; while { $try || true; } | $try; do try=bad; done; dump",
     ];
     host.assert_statuses(&healthy, 0);
 

@@ -1,6 +1,7 @@
 //! `dblock run`: what the job sees, and what everybody else sees meanwhile.
 
 mod hidden_failures;
+mod loops;
 mod pipelines;
 mod scripts_of_several_lines;
 mod skips;

@@ -316,7 +316,7 @@ impl Generator {
                 )
             }
             "while" => {
-                let writer = self.stub(OnFailure::Ignore);
+                let writer = self.stub(on_failure);
                 let reader = self.fill_in("stub N \"$t\"", OnFailure::Ignore);
                 format!("t=0; while {writer} | {reader}; do t=4; done")
             }
