@@ -82,13 +82,23 @@ pub(super) fn describe_blind_spots(spec: &RunSpec, period: Duration) -> Vec<Stri
         BlindSpot::Script(obstacle) => explain("the script", obstacle.reason()),
         BlindSpot::InnerScript(obstacle) => explain("a nested script", obstacle.reason()),
         BlindSpot::AfterSetPlusE => "not observing the script's steps after 'set +e'".to_owned(),
+        BlindSpot::Leftover => {
+            "not observing the script's steps in the background, because --leftovers is 'leave'"
+                .to_owned()
+        }
     };
     spots.into_iter().map(describe).collect()
 }
 
 /// Returns why the job has to run unchanged, whatever its script does.
 fn obstacle_outside_script(spec: &RunSpec) -> Option<&'static str> {
-    if !matches!(spec.plan.leftovers, Leftovers::Wait) {
+    let allows_observation = match spec.plan.leftovers {
+        Leftovers::Wait => true,
+        // A dispatcher such as Magento's leaves its queue consumers behind, but does its work in the foreground.
+        Leftovers::Leave => may_overlap(spec),
+        Leftovers::Kill(_) => false,
+    };
+    if !allows_observation {
         // A step in the background is killed, or ends after the run.
         Some("--leftovers is not 'wait'")
     } else if spec.command.iter().any(|word| word.to_str().is_none()) {
@@ -111,6 +121,8 @@ fn analyse<T>(spec: &RunSpec, period: Duration, analysis: fn(&[&str], &Setting<'
         .collect();
     let setting = Setting {
         is_minutely: period <= MINUTE,
+        may_overlap: may_overlap(spec),
+        leaves_leftovers: matches!(spec.plan.leftovers, Leftovers::Leave),
         runs_once: spec.plan.runs_once && !spec.is_scheduled(),
         accepted: &accepted,
         login_shell: &config::login_shell(),
@@ -118,6 +130,10 @@ fn analyse<T>(spec: &RunSpec, period: Duration, analysis: fn(&[&str], &Setting<'
     };
 
     analysis(&words, &setting)
+}
+
+fn may_overlap(spec: &RunSpec) -> bool {
+    spec.is_scheduled() && spec.claim.terms.is_shared()
 }
 
 fn is_dash(name: &str) -> bool {

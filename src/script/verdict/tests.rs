@@ -5,6 +5,8 @@ use super::*;
 fn setting(accepted: &[u8]) -> Setting<'_> {
     Setting {
         is_minutely: false,
+        may_overlap: false,
+        leaves_leftovers: false,
         runs_once: false,
         accepted,
         login_shell: "/bin/sh",
@@ -282,6 +284,28 @@ fn a_background_helper_is_left_alone() {
         sh -c 'a &'; pkill a          => a
         (sleep 9; pkill -P $$) & a | b =>";
     assert_observed("sh", &[], table);
+}
+
+#[test]
+fn a_dispatcher_whose_runs_overlap_is_observed_but_its_leftovers_are_not() {
+    for (leaves_leftovers, script, names) in [
+        (false, "a schedule:run | b", "a"),
+        (false, "a schedule:run & wait", "a"),
+        (true, "a cron:run | b; c &", "a b"),
+        (true, "a | b & wait", ""),
+        (true, "sh -c 'a; b' &", ""),
+        (true, "sh -c 'a & wait; b | c'", "b"),
+    ] {
+        let setting = Setting {
+            may_overlap: true,
+            leaves_leftovers,
+            ..setting(&[])
+        };
+        let observation = Observation::plan(&["sh", "-c", script], &setting);
+        let steps = observation.map_or(Vec::new(), |it| it.steps);
+        let observed = Vec::from_iter(steps.into_iter().map(|step| step.name));
+        assert_eq!(observed.join(" "), names, "{script}");
+    }
 }
 
 #[test]

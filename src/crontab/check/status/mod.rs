@@ -65,14 +65,18 @@ fn rule_broken_by_job(
     locked: &LockedCommand<'_>,
     host: &dyn CronHost,
 ) -> Option<Rule> {
-    let only_starts_others = locked.value("leftovers") == Some("leave")
-        || has_dispatcher(&parse_steps(locked.command), is_minutely(job));
-    if only_starts_others || job.cut.is_some() {
+    let may_overlap = locked.option("shared").is_some() && locked.option("every").is_some();
+    let leaves_leftovers = locked.value("leftovers") == Some("leave");
+    let starts_others =
+        leaves_leftovers || has_dispatcher(&parse_steps(locked.command), is_minutely(job));
+    if (starts_others && !may_overlap) || job.cut.is_some() {
         return None;
     }
 
     let setting = Setting {
         is_minutely: is_minutely(job),
+        may_overlap,
+        leaves_leftovers,
         // These two change which statuses fail a run, but not which failures can be seen.
         runs_once: false,
         accepted: &[],
@@ -81,9 +85,11 @@ fn rule_broken_by_job(
     };
     let is_observed = locked.observes_steps() && locked.value("leftovers") != Some("kill");
 
-    verdict::find_gap(&locked.job_words(), &setting, is_observed)
-        .map(Rule::Hidden)
-        .or_else(|| nesting::find_in_scripts(locked.command, &broken_rule_on_requests))
+    match verdict::find_gap(&locked.job_words(), &setting, is_observed) {
+        Some(gap) => Some(Rule::Hidden(gap)),
+        None if starts_others => None,
+        None => nesting::find_in_scripts(locked.command, &broken_rule_on_requests),
+    }
 }
 
 fn describe_problem(rule: Rule) -> &'static str {

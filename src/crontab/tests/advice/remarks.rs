@@ -156,3 +156,20 @@ fn a_rule_is_explained_once() {
         "curl is run without --fail (see the explanation above)"
     );
 }
+
+#[test]
+fn a_dispatcher_whose_runs_overlap_gets_a_remark_only_where_a_run_cannot_observe_it() {
+    let table = "
+        -- sh -c 'php artisan schedule:run | tee log'                     =>
+        --leftovers leave -- sh -c 'php magento cron:run | grep -v Ran'   =>
+        -- sh -c 'php artisan schedule:run &'                             =>
+        --leftovers leave -- sh -c 'php magento cron:run &'               => background
+        --leftovers kill -- sh -c 'php artisan schedule:run | tee log'    => pipe
+        -- zsh -c 'php artisan schedule:run | tee log'                    => pipe";
+    for (rest, words) in cases(table) {
+        let entry =
+            format!("* * * * * dblock run --every '* * * * *' -k k --shared --timeout 1h {rest}");
+        let notes = Vec::from_iter(advice_for(&entry).into_iter().map(|advice| advice.note));
+        assert_one_note(&notes, words, &entry);
+    }
+}

@@ -27,6 +27,11 @@ const SHELLS_MAX: usize = 3;
 /// What the verdict has to know about a run.
 pub(crate) struct Setting<'a> {
     pub is_minutely: bool,
+    /// Whether the job has `--shared` and `--every`, so that a dispatcher is a step like any other.
+    pub may_overlap: bool,
+    /// Whether a step in the background may outlive dblock. Its wrapper would then write to whichever
+    /// process has dblock's id by that time.
+    pub leaves_leftovers: bool,
     /// Whether the job has `--once` or `--once-per`, so that each caller repeats it until it succeeds.
     pub runs_once: bool,
     /// The statuses of `--success-exit`.
@@ -44,6 +49,8 @@ pub(crate) enum BlindSpot {
     /// A script that the job's script gives to another shell.
     InnerScript(Obstacle),
     AfterSetPlusE,
+    /// Work in the background, under `--leftovers leave`.
+    Leftover,
 }
 
 pub(super) struct Search<'a> {
@@ -167,7 +174,9 @@ impl<'a> Search<'a> {
             Ok(tokens) if inline.has_several_lines() => tokens,
             _ => &shell::tokenize(inline.text).unwrap_or_default(),
         };
-        if has_dispatcher(&parse_steps(rough_tokens), self.setting.is_minutely) {
+        if !self.setting.may_overlap
+            && has_dispatcher(&parse_steps(rough_tokens), self.setting.is_minutely)
+        {
             self.stop_observing(&mut scope, Obstacle::Dispatcher);
             return None;
         }
@@ -345,6 +354,9 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 let is_helper =
                     place.scope.has_job_control || self.outline.serves_foreground(and_or.tokens);
                 place.scope.is_observed &= !is_helper;
+                if self.search.setting.leaves_leftovers {
+                    self.leave_unobserved(and_or, &mut place.scope);
+                }
                 place.scope.is_in_background = true;
                 place.scope.is_detached = true;
                 place.scope.is_concurrent |= place.scope.is_in_loop;
@@ -361,6 +373,14 @@ impl<'t> ScriptVisit<'_, '_, 't> {
                 self.enclose_if_edited(and_or.tokens, first_edit, "");
             }
         }
+    }
+
+    /// Keeps all wrappers out of a part that may outlive dblock.
+    fn leave_unobserved(&mut self, part: &AndOr<'_>, scope: &mut Scope) {
+        if self.outline.has_work(self.outline.steps_in(part.tokens)) {
+            self.search.note_blind_spot(*scope, BlindSpot::Leftover);
+        }
+        scope.is_observed = false;
     }
 
     /// Puts a part into braces, after an `opening` command, if it has any edits from `first_edit` on.

@@ -435,6 +435,24 @@ fn other_runs_and_uncertain_scripts_are_left_alone() {
 }
 
 #[test]
+fn a_dispatcher_whose_runs_overlap_fails_behind_a_pipe() {
+    let host = Host::new();
+    let shared = format!("{NIGHTLY} --shared --timeout 1h");
+    host.run(&shared, "sh", "bad schedule:run | tee log")
+        .code(3);
+
+    let leaving = format!("{shared} --leftovers leave --success-exit 1");
+    let magento = |program| format!("{program} cron:run 2>&1 | grep -v rows >>log");
+    host.run(&leaving, "sh", &magento("dump")).code(1).quiet();
+    let failed = host.run(&leaving, "sh", &magento("warn"));
+    failed.one_line(&["its step warn exited with 1"]);
+
+    let verbose = format!("-v {leaving}");
+    let output = host.run(&verbose, "sh", "bad cron:run & wait").code(0);
+    output.says(&["not observing the script's steps in the background"]);
+}
+
+#[test]
 fn verbose_says_why_a_script_is_not_observed_without_quoting_it() {
     let host = Host::new();
     let script = "tulip() { bad; }\ntulip | cat";
