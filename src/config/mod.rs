@@ -53,8 +53,9 @@ pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use defaults::{has_default, turns_on, with_defaults};
 pub(crate) use environment::looks_like_cron;
 pub(crate) use environment::{
-    cron_tz, cron_zones, has_url_variable, login_shell, mail_to, preferred_hosts, search_path,
-    secret_values, state_directories, terminal_has_control_sequences, tz, wants_colors,
+    cron_tz, cron_zones, due_time_set_by_hand, has_url_variable, login_shell, mail_to,
+    preferred_hosts, search_path, secret_values, state_directories, terminal_has_control_sequences,
+    tz, wants_colors,
 };
 pub(crate) use file::{FileCache, SYSTEM_FILE, writable_file_for_cron};
 pub(crate) use in_force::{EffectiveSetting, effective_settings};

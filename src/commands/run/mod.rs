@@ -28,6 +28,7 @@ use self::broken_settings::mail_about_settings;
 pub(super) use self::broken_settings::role_for_broken_settings;
 use self::held_run::HeldRun;
 use self::mail::RunMail;
+use self::other_command::DueByHand;
 use self::outage::OutageAlarm;
 use self::runner::Runner;
 use self::setup::{Setup, fork_helpers};
@@ -54,6 +55,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let console = session.console;
     let is_plain_rerun = args.is_rerun() && args.every.is_none();
     let session_for_check = is_plain_rerun.then(|| session.with_own_connection());
+    let due_by_hand = DueByHand::from_environment(args, &session);
     let store_choice = session.sources.store_choice();
     let outers = config::outer_leases()?;
     let withheld_url = session.withheld_url_variable()?;
@@ -105,6 +107,11 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     {
         setup.guard.dismiss();
         return Ok(epilogue.finish_refused(refused, None, Duration::ZERO, console, None));
+    }
+    if let Some(due) = due_by_hand
+        && let Some(command) = due.command_to_record(&claim.key, &spec.command)
+    {
+        setup.claimant = config::claimant(&command, claim.note.clone());
     }
     let console = setup.console;
     let scheduled_start = setup.scheduled_start.take();

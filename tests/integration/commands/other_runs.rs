@@ -3,7 +3,7 @@
 
 use nix::sys::signal::Signal::SIGKILL;
 
-use crate::support::fleet::{Fleet, due_half_a_day_ago};
+use crate::support::fleet::{Fleet, NIGHTLY, due_half_a_day_ago};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
 use crate::support::wait;
@@ -95,5 +95,41 @@ fn the_death_of_an_inner_lock_is_a_warning_only_inside_a_scheduled_job() {
         );
         assert_eq!(fleet.alerts(), [""; 0]);
         fleet.dblock("status --check $K").code(status);
+    }
+}
+
+/// Lets a job fail at 02:00 on 5 January, and runs its command at 09:00 with these variables.
+fn after_run_by_hand(every: &str, variables: &str) -> Fleet<'static> {
+    let fleet = Fleet::embedded();
+    fleet.at("01-05 02:00").exits_with(every, 3);
+
+    let line = format!("env STATUS=0 {variables} dblock run --key $K -- sh -c 'exit $STATUS'");
+    fleet.at("01-05 09:00").shell(&line).run().code(0).quiet();
+    fleet
+}
+
+fn is_failing(fleet: &Fleet) -> bool {
+    fleet.dblock("status $K").text().contains("FAILING")
+}
+
+#[test]
+fn a_run_that_inherits_an_earlier_due_time_does_not_clear_the_latest_failure() {
+    for every in [NIGHTLY, "--every 1d"] {
+        let fleet = after_run_by_hand(every, "DBLOCK_DUE=2021-01-04");
+        assert!(is_failing(&fleet), "{every}");
+
+        let history = fleet.dblock("history --json $K").text().to_owned();
+        assert!(history.contains("DBLOCK_DUE=2021-01-04"), "{history}");
+    }
+}
+
+#[test]
+fn a_run_that_inherits_the_latest_due_time_or_that_of_an_enclosing_job_counts() {
+    for variables in [
+        "DBLOCK_DUE=2021-01-05T02:00:00+01:00",
+        "DBLOCK_DUE=2021-01-04 DBLOCK_KEY=outer",
+    ] {
+        let fleet = after_run_by_hand(NIGHTLY, variables);
+        assert!(!is_failing(&fleet), "{variables}");
     }
 }
