@@ -111,3 +111,24 @@ fn an_alert_names_the_log_file_of_a_failed_job() {
     let words = "output    the job's command redirects it to /tmp/job.log on web-1";
     assert!(alert.text().contains(words), "{}", alert.text());
 }
+
+#[test]
+fn the_rerun_that_is_advised_for_a_skipped_first_run_makes_it_up() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    let line = "RUN --key k --at-most-once -- job k";
+    site.fix();
+    site.install("deploy", "DAILY RUN --key k --at-most-once -- job k\n");
+    let declare_and_start = format!("crontab -l | dblock crontab --declare && {line}");
+    site.run_as("deploy", &declare_and_start).code(0);
+    assert_eq!(site.count_runs(), 0);
+
+    site.assert_advice("k", "if not dblock rerun k only until");
+    site.run("echo yes | script -qec 'dblock rerun k' /dev/null")
+        .code(0);
+
+    let card = site.card("k");
+    assert_eq!(site.count_runs(), 1);
+    assert!(!card.contains("MISSED"), "{card}");
+}
