@@ -5,9 +5,11 @@ use std::fs;
 use nix::sys::signal::Signal::SIGKILL;
 use serde_json::Value;
 
+use crate::support::faketime::FalseClock;
 use crate::support::fleet::{Fleet, due_half_a_day_ago};
 use crate::support::running::Running;
-use crate::support::store::Gate;
+use crate::support::server::Server;
+use crate::support::store::{Gate, TestStore};
 use crate::support::wait;
 
 const MINUTELY: &str = "--every '* * * * *'";
@@ -317,24 +319,31 @@ fn a_start_at_the_end_of_a_minute_waits_for_the_next_one() {
 
 #[test]
 fn blocked_minutes_are_not_called_harmless() {
-    let site = Site::on(Fleet::embedded());
-    let assert_advice = |words: &str| {
-        let card = site.fleet.dblock("status $K").text().to_owned();
-        assert!(card.contains(words) && !card.contains("nothing"), "{card}");
-    };
-    site.run_at([0]);
+    // In a lock file, a block does not age when the clock is stepped.
+    let clock = FalseClock::new();
+    let server = Server::start_under(&clock, "UTC");
+    let fleet = Fleet::under(clock, TestStore::on(&server));
 
-    site.fleet.at("01-04 03:00:05");
-    let block = site.fleet.dblock("block $K --for 2h").code(0);
+    let options = format!("{MINUTELY} --shared --timeout 1h");
+    let assert_advice = |command: &str, words: &str| {
+        let text = fleet.dblock(command).text().to_owned();
+        assert!(text.contains(words) && !text.contains("nothing"), "{text}");
+    };
+    assert!(fleet.at("01-04 03:00").runs(&options));
+
+    let block = fleet
+        .at("01-04 03:00:05")
+        .dblock("block $K --for 2h")
+        .code(0);
     let said = block.stderr_text();
     assert!(!said.contains("postponed"), "{said}");
-    site.fleet.at("01-04 03:03:20");
-    assert_advice("a task is due during the block");
 
-    site.fleet.dblock("unblock $K").code(0);
-    assert_advice("a task was due during the block");
-    site.run_at([4]);
-    assert_advice("a task was due during the block");
+    fleet.at("01-04 03:03:20");
+    assert_advice("status --check $K", "a task is due during the block");
+    fleet.dblock("unblock $K").code(0);
+    assert_advice("status $K", "a task was due during the block");
+    assert!(fleet.at("01-04 03:04").runs(&options));
+    assert_advice("status $K", "a task was due during the block");
 }
 
 #[test]
