@@ -116,7 +116,7 @@ pub(crate) struct ResolveArgs {
     pub store: StoreArgs,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct RerunArgs {
     #[command(flatten)]
     pub key: KeyArgs,
@@ -151,7 +151,7 @@ pub(crate) struct KeyOnlyArgs {
     pub store: StoreArgs,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct KeyArgs {
     /// Lock key
     #[arg(value_name = "KEY", value_parser = parse_key, required_unless_present = "key_option")]

@@ -20,6 +20,8 @@ pub(crate) struct Screen {
 impl Screen {
     /// Returns the terminal on standard output, if there is one.
     pub(crate) fn from_stdout(color: bool) -> Option<Self> {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|_| None);
         if !is_attended(&io::stdout()) {
             return None;
         }

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use jiff::tz::TimeZone;
+use nix::unistd::{User, getegid, geteuid};
 
 pub(crate) struct SimulatedHost {
     pub name: String,
@@ -23,6 +24,10 @@ pub(crate) struct SimulatedHost {
     /// The URL in the host's configuration file. The host has no environment variables.
     pub url: String,
     pub has_terminal: bool,
+    /// What the person at the terminal answers to any question.
+    pub answer: &'static str,
+    /// The crontab of the host's one user.
+    pub crontab: String,
     pub files: BTreeMap<PathBuf, String>,
     /// What has gone to standard output and standard error.
     pub printed: Vec<String>,
@@ -42,9 +47,24 @@ impl SimulatedHost {
             cron_zones: Vec::new(),
             url: String::new(),
             has_terminal: false,
+            answer: "",
+            crontab: String::new(),
             files: BTreeMap::new(),
             printed: Vec::new(),
             delivered: None,
+        }
+    }
+
+    /// Returns the user of all its processes.
+    pub(crate) fn user(&self) -> User {
+        User {
+            name: "deploy".to_owned(),
+            passwd: Default::default(),
+            uid: geteuid(),
+            gid: getegid(),
+            gecos: Default::default(),
+            dir: "/srv".into(),
+            shell: "/bin/sh".into(),
         }
     }
 }

@@ -36,6 +36,8 @@ pub(super) fn own_zone() -> TimeZone {
 
 /// Returns the host's zone, whatever `TZ` says. Like the C library, it takes UTC if there is none.
 pub(crate) fn host_zone() -> TimeZone {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.zone.clone());
     let rules = fs::read("/etc/localtime").unwrap_or_default();
     TimeZone::tzif("localtime", &rules).unwrap_or(TimeZone::UTC)
 }

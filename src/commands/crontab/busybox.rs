@@ -15,6 +15,8 @@ const PATH_LINE_SINCE: (u32, u32) = (1, 36);
 
 /// Returns whether the machine's cron is that of BusyBox.
 pub(in crate::commands) fn has_busybox() -> bool {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| false);
     program().is_some()
 }
 

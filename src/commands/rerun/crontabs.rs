@@ -42,6 +42,12 @@ impl Crontab {
 impl Cron {
     /// Returns the users' crontabs that the caller may read. Only root sees those of other users.
     pub(super) fn user_crontabs(self) -> Vec<Crontab> {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|host| {
+            let crontab = Crontab::of_user(host.user(), host.crontab.as_bytes());
+            Vec::from_iter(crontab)
+        });
+
         if geteuid().is_root() {
             self.crontabs_of_all_users()
         } else {
@@ -50,6 +56,9 @@ impl Cron {
     }
 
     pub(super) fn system_crontabs(self) -> Vec<Crontab> {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|_| Vec::new());
+
         let mut paths = files_in("/etc/cron.d");
         paths.retain(|path| self.accepts_name(path));
         paths.insert(0, "/etc/crontab".into());

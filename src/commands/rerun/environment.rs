@@ -22,6 +22,9 @@ const CRONIE_PATH: &str = "/usr/bin:/bin:/usr/sbin:/sbin";
 
 /// Returns the whole environment of an entry. Of two values for one name, the later counts.
 pub(super) fn variables_of(found: &Found) -> Result<Vec<(String, OsString)>, Error> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| Ok(Vec::new()));
+
     let mut variables: Vec<_> = PAM_FILES.into_iter().flat_map(read_variables).collect();
     if found.cron == Cron::Cronie {
         variables.extend(read_variables(LOCALE_FILE));

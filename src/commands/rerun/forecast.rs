@@ -71,7 +71,7 @@ impl Forecast {
         run_with_variables(store, &account, &variables, Console::default(), read)
     }
 
-    fn read(
+    pub(super) fn read(
         session: &mut Session,
         key: &Key,
         entry: &KeyedEntry,

@@ -18,6 +18,8 @@ mod forecast;
 mod question;
 mod report;
 mod search;
+#[cfg(test)]
+pub(super) mod simulated;
 mod umask;
 
 use anyhow::{Context as _, Error};
@@ -46,9 +48,8 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
     let console = session.console;
     let key = args.key.get().context("no key was given")?;
     let found = search::find(key).map_err(|missing| missing.into_error(key, session))?;
-    let description = found.describe();
     if args.dry_run {
-        output::print(&format!("{description}\n"))?;
+        output::print(&(found.describe() + "\n"))?;
     }
 
     // The line inherits it.
@@ -61,15 +62,40 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
         become_user(&found.user)?;
     }
 
+    let ask_store = || Forecast::for_entry(&found, key, args.options());
+    if let Some(exit) = stop_before_line(&found, key, args, console, ask_store)? {
+        return Ok(exit);
+    }
+
+    let mut report = None;
+    if found.entry.can_report {
+        report = Some(ReportFile::create().context("cannot create a directory for the report")?);
+    }
+    let options = added_options(&found, args, &person, report.as_ref());
+    let end = run_entry(&found, &options, report.as_ref())?;
+
+    let result = report::judge(key, args, &found.entry, &end, report.as_ref());
+    console.warn(&result.message);
+    Ok(result.exit)
+}
+
+/// Returns the exit status if the line is not to start: after the forecast, a dry run, or the person's answer.
+fn stop_before_line(
+    found: &Found,
+    key: &Key,
+    args: &RerunArgs,
+    console: Console,
+    ask_store: impl FnOnce() -> Result<Forecast, Error>,
+) -> Result<Option<Exit>, Error> {
     let options = args.options();
     let protects_line = found.entry.is_skip_harmful && !args.dry_run;
     let mut forecast = Forecast::without_store(&found.entry);
     if protects_line || (found.entry.is_scheduled && !args.yes) {
-        match Forecast::for_entry(&found, key, options) {
+        match ask_store() {
             Ok(from_store) => forecast = from_store,
             Err(error) if protects_line => {
                 console.warn(&format_args!("\"{key}\" did not run: {error}"));
-                return Ok(Exit::of(&error));
+                return Ok(Some(Exit::of(&error)));
             }
             // The line waits for the store, and reports its errors itself.
             Err(_) => {}
@@ -77,47 +103,28 @@ pub(super) fn rerun(session: Session, args: &RerunArgs) -> Result<Exit, Error> {
     }
     if protects_line && let Some(result) = forecast.result_without_a_run(options) {
         console.warn(&result.message);
-        return Ok(result.exit);
+        return Ok(Some(result.exit));
     }
 
     let now = clock::host_time();
-    let day = DueDay::from_entry(&found, now).filter(|_| !args.yes);
+    let day = DueDay::from_entry(found, now).filter(|_| !args.yes);
     let risk = day.and_then(|day| question::find_risk(&day, &forecast, now));
     if args.dry_run {
         if let Some(risk) = risk {
             console.warn(&format_args!("warning: {risk}"));
         }
-        return Ok(Exit::SUCCESS);
+        return Ok(Some(Exit::SUCCESS));
     }
+    let description = found.describe();
     match risk {
         None => console.notice(&format_args!("running {description}")),
         Some(risk) if question::confirm(key, &description, &risk)? => {}
         Some(_) => {
             console.warn(&"nothing ran, because you did not confirm");
-            return Ok(Status::Usage.into());
+            return Ok(Some(Status::Usage.into()));
         }
     }
-
-    run_and_report(&found, key, args, &person, console)
-}
-
-fn run_and_report(
-    found: &Found,
-    key: &Key,
-    args: &RerunArgs,
-    person: &str,
-    console: Console,
-) -> Result<Exit, Error> {
-    let mut report = None;
-    if found.entry.can_report {
-        report = Some(ReportFile::create().context("cannot create a directory for the report")?);
-    }
-    let options = added_options(found, args, person, report.as_ref());
-    let end = run_entry(found, &options, report.as_ref())?;
-
-    let result = report::judge(key, args, &found.entry, &end, report.as_ref());
-    console.warn(&result.message);
-    Ok(result.exit)
+    Ok(None)
 }
 
 /// Returns the options that go after the word `run`. Variables would reach the runs inside the job too.

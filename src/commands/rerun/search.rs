@@ -107,9 +107,6 @@ fn find_among(key: &Key, crontabs: fn(Cron) -> Vec<Crontab>) -> Result<Found, Mi
 
 /// Returns whether `dblock rerun` would run a scheduled job on this host, and as the user of this process.
 pub(in crate::commands) fn finds_own_entry(key: &Key) -> bool {
-    #[cfg(test)]
-    crate::system::simulated::answer!(|_| false);
-
     // Only root can read a user's crontab without crontab(1), which logs each call.
     let found = if geteuid().is_root() {
         find(key)

@@ -3,6 +3,7 @@
 mod broken_settings;
 mod delivery;
 mod epilogue;
+mod finished_run;
 mod full_history;
 mod held_run;
 mod mail;

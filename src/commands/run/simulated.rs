@@ -1,6 +1,7 @@
 //! `dblock run` without its processes and event loops, for the fleet simulation. This only connects the parts
 //! that `mod.rs` and `runner/` connect too, and must have no rule of its own.
 
+use super::finished_run::FinishedRun;
 use super::held_run::HeldRun;
 use super::mail::RunMail;
 use super::result::RunResult;
@@ -72,9 +73,13 @@ impl WaitingRun {
             send(call);
         }
 
+        let refused = self
+            .spec
+            .explain_refusal(refusal, start, remarks, self.mail, self.session);
+        let waited = clock::now() - machine.started();
         self.spec
-            .explain_refusal(refusal, start, remarks, self.mail, self.session)
-            .print(self.console)
+            .epilogue
+            .finish_refused(refused, start, waited, self.console, None)
     }
 
     pub(crate) fn accept_grant(self, machine: &Acquisition, granted: Granted) -> GrantedRun {
@@ -117,6 +122,7 @@ impl GrantedRun {
             .mail
             .and_then(|mail| mail.role_for_outcome(outcome, start));
         result.print(outcome, role, self.console);
+        FinishedRun::new(&self.held, self.console, None).write_report(&result);
         result.exit
     }
 }

@@ -8,6 +8,7 @@ use clap::FromArgMatches as _;
 
 use super::dispatch;
 use crate::cli::{self, Invocation, StoreArgs};
+pub(crate) use crate::commands::rerun::simulated::WaitingRerun;
 pub(crate) use crate::commands::run::simulated::{GrantedRun, WaitingRun};
 use crate::commands::session::Session;
 use crate::config::{Settings, Sources};
@@ -38,15 +39,33 @@ pub(crate) fn start_run(words: &[String]) -> (WaitingRun, AcquireParams) {
     WaitingRun::new(session(invocation), args)
 }
 
+/// Runs a `dblock rerun` until it starts its line, or else returns its status.
+pub(crate) fn start_rerun(words: &[String]) -> Result<WaitingRerun, Exit> {
+    let invocation = &*parse(words);
+    let Invocation::Rerun(args) = invocation else {
+        panic!("{words:?} is no rerun");
+    };
+    WaitingRerun::new(session(invocation), args).unwrap_or_else(|error| {
+        Err(dispatch::report_error(
+            &error,
+            invocation,
+            &Default::default(),
+        ))
+    })
+}
+
 fn session(invocation: &Invocation) -> Session {
     let url = with_host(|host| host.url.clone()).expect("a simulated host");
+    // No file of this machine is read.
+    let without_files = || StoreArgs {
+        config: Some("/dev/null".into()),
+        no_defaults: true,
+        ..StoreArgs::default()
+    };
     let read = |url: &String| {
-        // No file of this machine is read.
         let args = StoreArgs {
             url: Some(url.into()),
-            config: Some("/dev/null".into()),
-            no_defaults: true,
-            ..StoreArgs::default()
+            ..without_files()
         };
         Arc::new(
             Sources::new(&args)
@@ -57,7 +76,7 @@ fn session(invocation: &Invocation) -> Session {
     };
     let settings =
         SETTINGS.with_borrow_mut(|known| known.entry(url).or_insert_with_key(read).clone());
-    Session::new(invocation, Sources::new(&StoreArgs::default())).with_settings(settings)
+    Session::new(invocation, Sources::new(&without_files())).with_settings(settings)
 }
 
 fn parse(words: &[String]) -> Arc<Invocation> {

@@ -130,6 +130,8 @@ impl Console {
 
 /// Prints a text for a person to standard error, as it is.
 pub(crate) fn print_to_stderr(text: &str) {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.printed.push(text.to_owned()));
     io::stderr().write_all(text.as_bytes()).ok();
 }
 
@@ -196,6 +198,12 @@ fn print_wrapped(line: &str, indent: usize) {
 
 /// Asks a question on the terminal. Returns the answer, or `None` at the end of the input.
 pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| {
+        host.printed.push(question.to_owned());
+        Ok(Some(host.answer.to_owned()))
+    });
+
     for line in question.split_inclusive('\n') {
         let end = if line.ends_with('\n') { "\n" } else { "" };
         let shown = sanitize(line.trim_end_matches('\n')) + end;

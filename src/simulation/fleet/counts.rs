@@ -29,6 +29,7 @@ pub(super) fn week(job: Job, events: Vec<(i64, Event)>) -> Scenario {
         hosts: 1,
         jobs: vec![job],
         is_script: false,
+        has_entries: false,
         alert: AlertLine::AfterJobs,
         has_metrics_line: false,
         has_history: true,

@@ -17,7 +17,7 @@ fn write_scripts_for_real_hosts() {
     let (first, count) = (setting("SEED", 0), setting("FLEETS", 20));
     let mut scripts = Vec::new();
     let mut passed_over = BTreeMap::<_, u32>::new();
-    for mut scenario in (first..).map(swarm::draw) {
+    for mut scenario in (first..).map(draw) {
         if scripts.len() as u64 == count {
             break;
         }
@@ -33,6 +33,15 @@ fn write_scripts_for_real_hosts() {
         println!("seeds passed over because {reason}: {count}");
     }
     std::fs::write(path, serde_json::to_vec(&scripts).expect("JSON")).expect("a file");
+}
+
+/// Every third fleet has reruns. Real hosts replay the lines that those start.
+fn draw(seed: u64) -> Scenario {
+    if seed % 3 == 2 {
+        swarm::draw_with_reruns(seed)
+    } else {
+        swarm::draw(seed)
+    }
 }
 
 /// Returns why a scenario is not replayed. It is asked before the scenario is played.

@@ -20,6 +20,8 @@ pub(super) struct Scenario {
     pub jobs: Vec<Job>,
     /// Whether the jobs are the steps of one script, each started when the one before has exited.
     pub is_script: bool,
+    /// Whether `dblock rerun` can find the lines. It cannot if a script has them.
+    pub has_entries: bool,
     pub alert: AlertLine,
     pub has_metrics_line: bool,
     pub has_history: bool,
@@ -63,6 +65,8 @@ pub(super) struct Job {
     pub length: i64,
     /// Whether two runs in three find nothing to do, and take a second.
     pub is_mostly_idle: bool,
+    /// Whether its line sends the output to a file, which the shell empties even if nothing runs.
+    pub writes_file: bool,
 }
 
 /// Jobs and hosts are named by their places in the scenario.
@@ -171,6 +175,17 @@ pub(super) enum Event {
     Declare,
     TryInTerminal {
         job: usize,
+    },
+    Rerun {
+        job: usize,
+        options: &'static str,
+        /// The person's answer, if it asks.
+        agrees: bool,
+    },
+    /// A person runs one of the commands that `dblock status` offers for the job.
+    FollowStatus {
+        job: usize,
+        choice: usize,
     },
     /// A command without `--every` on the job's key.
     OtherCommand {
@@ -281,6 +296,8 @@ impl Event {
             | Self::ForceRelease { job }
             | Self::Move { job, .. }
             | Self::TryInTerminal { job }
+            | Self::Rerun { job, .. }
+            | Self::FollowStatus { job, .. }
             | Self::OtherCommand { job, .. } => Some(job),
             Self::Block { job, .. } => job,
             _ => None,
@@ -326,8 +343,7 @@ impl Job {
         without_option.words()
     }
 
-    /// Returns its command in the crontab that is declared.
-    pub(super) fn words(&self) -> Vec<String> {
+    fn words(&self) -> Vec<String> {
         let every = if self.is_interval {
             length_word(self.period)
         } else {
@@ -359,10 +375,20 @@ impl Job {
         words
     }
 
+    /// Returns its line in the crontab that is declared.
     pub(super) fn crontab_line(&self) -> String {
-        let words = self.words();
+        self.crontab_line_on(self.hosts_without_option)
+    }
+
+    pub(super) fn crontab_line_on(&self, host: usize) -> String {
+        let words = self.words_on(host);
         let quoted = Vec::from_iter(words.iter().map(|word| crate::system::shell::quote(word)));
-        format!("{}  {}", self.fields, quoted.join(" "))
+        let output = if self.writes_file {
+            " >/srv/output"
+        } else {
+            ""
+        };
+        format!("{}  {}{output}", self.fields, quoted.join(" "))
     }
 }
 

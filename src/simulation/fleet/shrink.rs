@@ -33,6 +33,7 @@ const OF_JOBS: &[fn(&mut Job)] = &[
     |it| it.timeout = it.timeout.filter(|_| it.is_shared),
     |it| it.preferred_hosts = 0,
     |it| it.is_mostly_idle = false,
+    |it| it.writes_file = false,
     |it| it.length = it.length.min(5 * SECOND),
 ];
 

@@ -101,6 +101,31 @@ const OVERLAP_SITUATIONS: &[Feature] = &[
     Draft::interrupt_long_run,
     Draft::delay_success,
     |it| it.add_before_run(0, Event::NextRunHangs { job: 0 }),
+    Draft::fail_all_long_runs,
+];
+
+/// What a person may want to make up for with `dblock rerun`, beside the [`EVENTS`].
+const RERUN_SITUATIONS: &[Feature] = &[
+    |_| {},
+    Draft::fail_one_run,
+    Draft::fail_only_start,
+    Draft::interrupt_only_try,
+    Draft::time_out_only_try,
+    Draft::miss_one_run,
+];
+
+/// Half of the reruns have no option that decides whether the job runs.
+const RERUN_OPTIONS: &[&str] = &[
+    "",
+    "",
+    "",
+    "--yes",
+    "--yes",
+    "--force",
+    "--force --yes",
+    "--despite-at-most-once",
+    "--despite-at-most-once --force --yes",
+    "--dry-run",
 ];
 
 struct Draft {
@@ -158,6 +183,18 @@ pub(super) fn draw_with_odd_host(seed: u64) -> Scenario {
     draft.finish()
 }
 
+/// Draws a fleet in which people run `dblock rerun`, and do what `dblock status` advises.
+pub(super) fn draw_with_reruns(seed: u64) -> Scenario {
+    let drafts = (seed << 8..).map(Draft::with_traits);
+    let mut suitable = drafts.filter(|it| !it.scenario.is_script);
+    let mut draft = suitable.next().expect("a fleet");
+
+    draft.pick(RERUN_SITUATIONS)(&mut draft);
+    draft.add_events(draft.pick(&[0, 0, 1]));
+    draft.add_reruns(draft.pick(&[1, 2, 3]));
+    with_hosts_without_option(draft.finish())
+}
+
 /// Draws a fleet whose job has `--shared`.
 pub(super) fn draw_with_overlap(seed: u64) -> Scenario {
     let drafts = (seed << 8..).map(Draft::with_traits);
@@ -167,6 +204,7 @@ pub(super) fn draw_with_overlap(seed: u64) -> Scenario {
 
     draft.pick(OVERLAP_SITUATIONS)(&mut draft);
     draft.add_events(draft.pick(&[0, 1, 1, 2]));
+    draft.add_reruns(draft.pick(&[0, 1, 2]));
     let mut scenario = draft.finish();
     scenario.events.retain(|(_, event)| keeps_due_times(event));
     // A run may hang until its timeout, and the lease of a dead host has to expire.
@@ -235,6 +273,7 @@ impl Draft {
             hosts: [1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 5][random.usize(..16)],
             jobs: vec![job],
             is_script: false,
+            has_entries: false,
             alert: AlertLine::AfterJobs,
             has_metrics_line: false,
             has_history: true,
@@ -532,6 +571,49 @@ impl Draft {
         self.add_before_run(length, Event::Fails { job: 0, length });
     }
 
+    fn miss_one_run(&mut self) {
+        let length = self.period() / 2;
+        let event = Event::HostsOff {
+            which: Hosts::All,
+            how: PowerOff::Shutdown,
+            length,
+            loses_files: false,
+        };
+        self.add_before_run(length, event);
+    }
+
+    fn add_reruns(&mut self, count: usize) {
+        self.scenario.has_entries = true;
+        self.job().writes_file = self.pick(&[false, false, true]);
+        for _ in 0..count {
+            let event = if self.pick(&[false, false, true]) {
+                let choice = self.pick(&[0, 0, 1]);
+                Event::FollowStatus { job: 0, choice }
+            } else {
+                Event::Rerun {
+                    job: 0,
+                    options: self.pick(RERUN_OPTIONS),
+                    agrees: self.pick(&[true, true, true, false]),
+                }
+            };
+            self.add_at(self.moment_of_rerun(), 0, event);
+        }
+    }
+
+    /// Returns any moment of the period at the focus. The run, and the end of the period, get more than their share.
+    fn moment_of_rerun(&self) -> i64 {
+        let period = self.period();
+        let last_seconds = (period / 10).min(50 * SECOND);
+        let (from, until) = self.pick(&[
+            (0, period),
+            (0, period),
+            (0, self.scenario.jobs[0].length.min(period)),
+            (period * 5 / 6, period),
+            (period - 2 * last_seconds, period),
+        ]);
+        self.focus + self.random.borrow_mut().i64(from..until)
+    }
+
     fn start_after_wait(&mut self) {
         self.job().wait = Some(self.part_of_period(&[6]));
         self.fail_one_run();
@@ -597,6 +679,14 @@ impl Draft {
     fn fail_long_run(&mut self) {
         self.lengthen_one_run();
         self.fail_one_run();
+    }
+
+    /// Each run fails only after it has closed its due time, and that goes on for a few rounds of alerts.
+    fn fail_all_long_runs(&mut self) {
+        self.job().length = self.period() * self.pick(&[8, 12, 25]) / 10;
+        self.job().is_mostly_idle = false;
+        let length = 7 * self.period() + 10 * MINUTE;
+        self.add_before_run(length, Event::Fails { job: 0, length });
     }
 
     fn interrupt_long_run(&mut self) {

@@ -58,6 +58,13 @@ pub(super) fn timeline(scenario: &Scenario, log: &Log, violation: &Violation) ->
             format!("  {} says: {}", it.name, it.output.replace('\n', " / ")),
         )
     });
+    let reruns = log.reruns.iter().map(|it| {
+        let output = it.output.join(" / ").replace('\n', " ");
+        (
+            it.at,
+            format!("  {} on {} says: {output}", it.command, host_name(it.host)),
+        )
+    });
     let mails = log.mails.iter().map(|it| {
         (
             it.at,
@@ -76,7 +83,7 @@ pub(super) fn timeline(scenario: &Scenario, log: &Log, violation: &Violation) ->
             ),
         )
     });
-    let mut said = Vec::from_iter(commands.chain(mails).chain(alerts));
+    let mut said = Vec::from_iter(commands.chain(reruns).chain(mails).chain(alerts));
     said.sort_by_key(|(at, _)| (at - violation.at).abs());
     said.truncate(SAID_MAX);
     lines.extend(said);
@@ -244,6 +251,15 @@ fn describe(scenario: &Scenario, event: &Event) -> String {
         }
         Event::Declare => "dblock crontab --declare".to_owned(),
         Event::TryInTerminal { .. } => format!("a person tries the line of {key} in a terminal"),
+        Event::Rerun {
+            options, agrees, ..
+        } => {
+            let answer = if agrees { "yes" } else { "no" };
+            format!("dblock rerun {key} {options}; the answer would be {answer}")
+        }
+        Event::FollowStatus { choice, .. } => {
+            format!("a person runs command {choice} of dblock status {key}, counted from 0")
+        }
         Event::OtherCommand { length: it, .. } => {
             format!("dblock run --key {key} -- sleep {}", length(it))
         }

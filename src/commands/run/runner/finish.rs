@@ -2,20 +2,14 @@
 
 use super::Runner;
 use crate::commands::rerun;
-use crate::commands::run::epilogue::{Epilogue, Hook, HookCall};
+use crate::commands::run::epilogue::Hook;
+use crate::commands::run::finished_run::FinishedRun;
 use crate::commands::run::mail::RunMail;
-use crate::commands::run::result::RunResult;
-use crate::commands::run::variables::grant_variables;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
-use crate::lease::events::Events;
-use crate::lock::{Grant, to_millis};
-use crate::output::{self, Console};
-use crate::system::clock;
+use crate::output;
 use crate::system::processes::Ended;
-use crate::views::{DueTimes, RunOutcome, RunReport};
 use anyhow::Error;
-use std::time::Duration;
 
 impl Runner {
     /// Runs the job and releases the lock. Then handles its output, the report and the hook.
@@ -31,16 +25,7 @@ impl Runner {
 
         let grant = &self.record.grant;
         let (spec, start) = (&self.run.spec, self.run.start.as_ref());
-        let finished = FinishedRun {
-            epilogue: &spec.epilogue,
-            console,
-            grant,
-            acquired_at,
-            waited: self.run.waited,
-            held: self.run.time_held(clock::now()),
-            renewals: self.run.renewals,
-            due_times: DueTimes::from_start(start),
-        };
+        let finished = FinishedRun::new(&self.run, console, acquired_at);
 
         let events = &mut self.setup.events;
         let mut delivery = self.delivery;
@@ -72,7 +57,7 @@ impl Runner {
 
         finished.write_report(&result);
         if !result.succeeded {
-            finished.run_failure_hook(&outcome, &result, spec.plan.runs_once, events);
+            finished.run_failure_hook(&outcome, &result, events);
         }
 
         // If the job was stopped, dblock exits at once and the capture process delivers the output.
@@ -94,82 +79,5 @@ impl Runner {
             finished.run_hook(Hook::Success, &final_result, Some(&reason), events);
         }
         Ok(final_result.exit)
-    }
-}
-
-/// What `--report` and the hooks are told about a run that got its lock, apart from its result.
-struct FinishedRun<'a> {
-    epilogue: &'a Epilogue,
-    console: Console,
-    grant: &'a Grant,
-    /// Set only with `--report`.
-    acquired_at: Option<String>,
-    waited: Duration,
-    held: Duration,
-    renewals: u64,
-    due_times: DueTimes,
-}
-
-impl FinishedRun<'_> {
-    fn write_report(&self, result: &RunResult) {
-        let report = RunReport {
-            outcome: RunOutcome::Ended(result.ending),
-            status: result.exit.status(),
-            signal: result.exit.signal(),
-            key: &self.grant.key,
-            slot: Some(self.grant.slot),
-            owner: Some(&self.grant.owner),
-            token: Some(self.grant.token),
-            acquired_at: self.acquired_at.clone(),
-            waited_ms: to_millis(self.waited),
-            held_ms: Some(to_millis(self.held)),
-            renewals: self.renewals,
-            reason: result.reason.clone(),
-            interrupted: result.was_interrupted(),
-            holder: None,
-            due: self.due_times.clone(),
-        };
-        self.epilogue.write_report(&report, self.console);
-    }
-
-    /// Runs `--on-lost` or `--on-failure`, unless a signal ended the run before its job began.
-    ///
-    /// Without `--on-lost`, a lost lease triggers `--on-failure` only for a job that `runs_once`. The
-    /// hook of any other run may be a rollback, and a host that was frozen would undo the next deployment.
-    fn run_failure_hook(
-        &self,
-        outcome: &Outcome,
-        result: &RunResult,
-        runs_once: bool,
-        events: &mut Events,
-    ) {
-        let hook = match outcome {
-            Outcome::Interrupted(_) => return,
-            Outcome::Lost(..) if self.epilogue.on_lost.is_some() || !runs_once => Hook::Lost,
-            _ => Hook::Failure,
-        };
-
-        let key = &self.grant.key;
-        let reason = match outcome {
-            Outcome::Ended(ended) if result.reason.is_none() => {
-                Some(format!("the job under \"{key}\" failed: {ended}"))
-            }
-            _ => result.reason.clone(),
-        };
-        self.run_hook(hook, result, reason.as_deref(), events);
-    }
-
-    fn run_hook(&self, hook: Hook, result: &RunResult, reason: Option<&str>, events: &mut Events) {
-        let mut variables = grant_variables(self.grant);
-        variables.push(("DBLOCK_RAN_MS", to_millis(self.held).to_string()));
-        variables.extend(self.due_times.env_variables());
-
-        let call = HookCall {
-            outcome: result.ending.as_str(),
-            reason,
-            variables,
-        };
-        self.epilogue
-            .run_hook(hook, call, self.console, Some(events));
     }
 }

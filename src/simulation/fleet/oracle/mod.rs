@@ -15,6 +15,8 @@
 //! | `quiet.rs` | 6. A healthy fleet is silent, and a lasting cause mails once a day. |
 //! | `order.rs` | 7. A job runs on the first host in the order. |
 //! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
+//! | `successes.rs` | 3 and 5: what is called a success has been one, and a job whose runs all fail pages |
+//! | `reruns.rs` | 2 and 5, for `dblock rerun` |
 //! | `hosts.rs` | 1, 3, 5 and 6: a stale or lost host gets its notice, and no other does |
 //! | `overlapping.rs` | 1, 2, 5 and 6, for a job with `--shared` |
 //! | `crontabs.rs` | 1 to 6, for crontabs with quirks and mistakes |
@@ -29,7 +31,9 @@ mod quiet;
 mod repeats;
 mod reported;
 mod required;
+mod reruns;
 mod statements;
+mod successes;
 mod truth;
 mod violations;
 
@@ -50,6 +54,8 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
 
     for job in 0..scenario.jobs.len() {
         let truth = Truth::of(scenario, log, job);
+        successes::check(&truth, &mut violations);
+        reruns::check(&truth, &mut violations);
         // The other rules expect one run at a time.
         if truth.job.is_shared {
             overlapping::check(&truth, &mut violations);

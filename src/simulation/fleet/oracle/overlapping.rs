@@ -18,8 +18,12 @@ use crate::simulation::fleet::scheduler::{DAY, MINUTE, SECOND};
 const TIME_TO_BEGIN: i64 = 35 * SECOND;
 
 pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
+    // `reruns.rs` judges a rerun.
     for due in &truth.dues {
-        if let Some(second) = begun_runs(truth, due.at).nth(1) {
+        if let Some(second) = begun_runs(truth, due.at)
+            .skip(1)
+            .find(|run| run.by != Starter::Rerun)
+        {
             let kind = "a second start under --shared";
             violations.add((2, kind), second.life.start, &truth.job.key);
         }
@@ -85,13 +89,17 @@ fn fault_of_start(truth: &Truth<'_>, start: &Start) -> Option<&'static str> {
 
 /// Returns from when the store can know that a due time has no success, unless it has one or may yet get it.
 fn lost_at(truth: &Truth<'_>, due: &DueTime) -> Option<i64> {
-    match begun_runs(truth, due.at).next() {
-        None => Some(due.at),
-        Some(run) => match run.end {
-            SimulatedRunState::Running | SimulatedRunState::Succeeded => None,
-            _ => Some(run.life.end),
-        },
+    let mut first_end = None;
+    for run in begun_runs(truth, due.at) {
+        if matches!(
+            run.end,
+            SimulatedRunState::Running | SimulatedRunState::Succeeded
+        ) {
+            return None;
+        }
+        first_end.get_or_insert(run.life.end);
     }
+    Some(first_end.unwrap_or(due.at))
 }
 
 /// Returns how many due times a message calls missed.
@@ -158,7 +166,8 @@ fn check_no_loss_is_made_up(truth: &Truth<'_>, violations: &mut Violations) {
                 let is_too_late = truth.log.is_cut_off(run.host, &(due.next..due.next));
                 (is_known_success(run) || run.life.end > sent.at) && !is_too_late
             };
-            due.at < sent.at && !begun_runs(truth, due.at).any(is_settled)
+            // A rerun may come after the report.
+            due.at < sent.at && !begun_runs(truth, due.at).next().is_some_and(is_settled)
         };
         if reported > truth.dues.iter().filter(may_be_lost).count() {
             let kind = "more due times are called missed than were lost";
@@ -170,7 +179,12 @@ fn check_no_loss_is_made_up(truth: &Truth<'_>, violations: &mut Violations) {
 /// A long run is no trouble, as long as it keeps to its `--timeout`.
 fn check_silence(truth: &Truth<'_>, violations: &mut Violations) {
     let mut events = truth.scenario.events.iter();
-    let first_mishap = events.find(|(_, event)| !matches!(event, Event::NextRunTakes { .. }));
+    let first_mishap = events.find(|(_, event)| {
+        !matches!(
+            event,
+            Event::NextRunTakes { .. } | Event::Rerun { .. } | Event::FollowStatus { .. }
+        )
+    });
     let healthy_until = first_mishap.map_or(truth.scenario.end, |(at, _)| *at);
 
     let mails = truth.mails.iter().map(|(mail, _)| (mail.at, &mail.text));

@@ -7,7 +7,7 @@ use crate::simulation::fleet::scheduler::SECOND;
 
 pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for (place, run) in truth.runs.iter().enumerate() {
-        // Rule 5 judges the advice.
+        // Rule 5 judges the advice, and `reruns.rs` a rerun.
         if run.by.obeys_limits()
             && let Some(kind) = fault(truth, run, &truth.runs[..place])
         {
@@ -18,11 +18,11 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
 
 /// Returns whether `--at-most-once` certainly applies to a run: from its own line, or because a
 /// declaration or cron has stored it with the job.
-fn has_at_most_once(truth: &Truth<'_>, run: &Run) -> bool {
+pub(super) fn has_at_most_once(truth: &Truth<'_>, run: &Run) -> bool {
     let (job, now) = (truth.job, run.life.start);
     // A person pastes the line of the first host.
-    let has_option = |by, host| {
-        let line_of = if by == Starter::Cron { host } else { 0 };
+    let has_option = |by: Starter, host| {
+        let line_of = if by.has_terminal() { 0 } else { host };
         job.at_most_once && line_of >= job.hosts_without_option
     };
     if has_option(run.by, run.host) {

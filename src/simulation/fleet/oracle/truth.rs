@@ -9,7 +9,7 @@ use crate::simulation::fleet::log::{
     Start, Starter, overlap,
 };
 use crate::simulation::fleet::scenario::{Event, Job, Scenario};
-use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};
 
 /// docs/reference/run-schedules.md#interrupted-runs: a success counts as an interruption if the store is down from the
 /// end of the job until its lease expires.
@@ -170,6 +170,12 @@ impl<'a> Truth<'a> {
     pub(super) fn is_ahead_of_time(&self, run: &Run) -> bool {
         !self.job.is_interval
             && run.due - run.life.start > (self.job.period / 4).clamp(MINUTE, HOUR)
+    }
+
+    /// Returns whether a start at this moment would already be for the next due time.
+    /// docs/schedules.md#which-day-a-run-is-for: that is the last tenth of the period, and at most 50 seconds.
+    pub(super) fn is_in_last_seconds(&self, due: &DueTime, at: i64) -> bool {
+        at >= due.next - (self.job.period / 10).min(50 * SECOND)
     }
 
     /// Returns whether the store can know of a run for a due time.

@@ -64,6 +64,7 @@ fn scenario_of(story: &Story) -> Scenario {
         hosts: last_host.unwrap_or(0) + 1,
         jobs: vec![Job::default()],
         is_script: false,
+        has_entries: false,
         alert: AlertLine::None,
         has_metrics_line: false,
         has_history: false,

@@ -1,24 +1,19 @@
-//! The lines of `dblock alert` and `dblock metrics`, and the person who reads the alerts.
+//! The lines of `dblock alert` and `dblock metrics`.
 //!
 //! Cron starts them every five minutes. To save time, only those rounds are played that follow a due
 //! time, a run or an event, and then ever fewer.
 
 use serde::Deserialize;
 
-use super::state::Launch;
 use super::{Happening, Player};
 use crate::commands::start::simulated::execute;
-use crate::simulation::fleet::log::{
-    Mail, Notification, Round, Sender, SimulatedRunState, Starter,
-};
-use crate::simulation::fleet::scenario::{AlertLine, Event, words};
+use crate::simulation::fleet::log::{Mail, Notification, Round, Sender, SimulatedRunState};
+use crate::simulation::fleet::scenario::{AlertLine, words};
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE, SECOND};
 
 const STEP: i64 = 5 * MINUTE;
 /// A job that fails on and off gets its recovery after twelve hours at most.
 const AFTERMATH: i64 = 13 * HOUR;
-/// A person gives up on advice that does not help.
-const ADVICE_MAX: usize = 4;
 
 #[derive(Deserialize)]
 struct Message {
@@ -75,6 +70,7 @@ impl Player<'_> {
                 "dblock metrics --output /dev/null",
             );
         }
+        self.refresh_dashboard();
         let running = self
             .log
             .runs
@@ -130,46 +126,5 @@ impl Player<'_> {
                     .push(Notification { at, host, ..change });
             }
         }
-    }
-
-    /// Does the first thing that a notification advises, if it is a command.
-    fn consider_advice(&mut self, notification: &Notification) {
-        let job = self
-            .jobs
-            .iter()
-            .position(|job| Some(&job.key) == notification.key.as_ref());
-        let (Some(job), Some(advice), Some(host)) =
-            (job, &notification.next_step, self.host_of_people())
-        else {
-            return;
-        };
-        if !self.scenario.follows_advice || self.advice_followed == ADVICE_MAX {
-            return;
-        }
-        let happening = if let Some(rerun) = advice.strip_prefix("cd /srv && ") {
-            let command = rerun.split(" (").next().unwrap_or(rerun);
-            let by = if command.contains("--every") {
-                Starter::Advice
-            } else {
-                Starter::OtherCommand
-            };
-            let launch = Launch {
-                host,
-                job,
-                by,
-                due: None,
-                words: words(command),
-                length: None,
-            };
-            Happening::Launch(Box::new(launch))
-        } else if advice.contains("dblock resolve") {
-            Happening::Event(Event::Resolve { job })
-        } else if advice.contains("dblock force-release") {
-            Happening::Event(Event::ForceRelease { job })
-        } else {
-            return;
-        };
-        self.advice_followed += 1;
-        self.plan(self.now + 10 * MINUTE, happening);
     }
 }

@@ -16,10 +16,12 @@ impl Player<'_> {
             }
             _ => None,
         };
+        // Only `dblock rerun` reads its report, and a replay starts the line without it.
+        let words = words.iter().filter(|word| !word.starts_with("--report="));
         self.note(Step::Call(Call {
             host,
             has_terminal,
-            words: words.to_vec(),
+            words: words.cloned().collect(),
             crontab,
         }));
     }
