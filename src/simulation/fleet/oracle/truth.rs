@@ -305,7 +305,8 @@ impl<'a> Truth<'a> {
 
     /// Returns how long a run may take.
     /// docs/reference/status.md#diagnoses: three times as long as the longest recent success, plus a minute.
-    /// docs/reference/run-schedules.md#runs-that-outlast-the-period: a day, if the job has never succeeded.
+    /// docs/reference/run-schedules.md#runs-that-outlast-the-period: if the job has never succeeded, twelve periods,
+    /// but at least four hours and at most a day.
     pub(super) fn time_limit(&self, run: &Run, is_recent: impl Fn(usize, &Run) -> bool) -> i64 {
         let earlier = self
             .successes()
@@ -315,8 +316,9 @@ impl<'a> Truth<'a> {
         let longest = recent.map(|(_, it)| it.life.end - it.life.start).max();
         // docs/reference/status.md#diagnoses: a run is not STUCK before the --timeout on its own command line.
         let timeout = self.job.timeout.filter(|_| run.by != Starter::OtherCommand);
+        let for_first_run = (12 * self.job.period).clamp(4 * HOUR, DAY);
         longest
-            .map_or(DAY, |length| 3 * length + MINUTE)
+            .map_or(for_first_run, |length| 3 * length + MINUTE)
             .max(timeout.unwrap_or(0))
     }
 
