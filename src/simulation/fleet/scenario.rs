@@ -103,6 +103,13 @@ pub(super) enum Event {
         job: usize,
         length: i64,
     },
+    /// Each start by cron stands still for a while, on all hosts.
+    StartsHeldUp {
+        job: usize,
+        place: HoldUp,
+        by: i64,
+        length: i64,
+    },
 
     /// The first host alone cannot use the store.
     LockedOut {
@@ -213,7 +220,31 @@ pub(super) enum Lockout {
     CutOff,
 }
 
+/// Where a start stands still.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HoldUp {
+    /// Before dblock is started.
+    InScheduler,
+    /// Before its first call reaches the store.
+    AtLogin,
+    /// Between the last answer of the store and the beginning of the job.
+    AfterGrant,
+}
+
 impl Scenario {
+    /// Returns where cron's starts for a due time stand still, and for how long.
+    pub(super) fn hold_up(&self, number: usize, due: i64) -> Option<(HoldUp, i64)> {
+        self.events.iter().find_map(|(at, event)| match *event {
+            Event::StartsHeldUp {
+                job,
+                place,
+                by,
+                length,
+            } if job == number && (*at..at + length).contains(&due) => Some((place, by)),
+            _ => None,
+        })
+    }
+
     /// Returns what keeps a host alone from the store at a moment, and until when.
     pub(super) fn lockout(&self, host: usize, now: i64) -> Option<(Lockout, i64)> {
         self.events.iter().find_map(|(at, event)| match *event {
@@ -290,6 +321,7 @@ impl Event {
             | Self::CannotBeExecuted { job, .. }
             | Self::BrokenRelease { job, .. }
             | Self::GrowsSlower { job, .. }
+            | Self::StartsHeldUp { job, .. }
             | Self::Unblock { job }
             | Self::Resolve { job }
             | Self::Retire { job }

@@ -5,7 +5,7 @@
 
 use fastrand::Rng;
 
-use super::scenario::{AlertLine, Event, Hosts, Job, Lockout, PowerOff, Scenario};
+use super::scenario::{AlertLine, Event, HoldUp, Hosts, Job, Lockout, PowerOff, Scenario};
 use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
 /// 22 March 2027, UTC. The clocks change in Berlin six days later.
@@ -102,6 +102,8 @@ const OVERLAP_SITUATIONS: &[Feature] = &[
     Draft::delay_success,
     |it| it.add_before_run(0, Event::NextRunHangs { job: 0 }),
     Draft::fail_all_long_runs,
+    Draft::hold_up_starts,
+    Draft::hold_up_starts,
 ];
 
 /// What a person may want to make up for with `dblock rerun`, beside the [`EVENTS`].
@@ -687,6 +689,29 @@ impl Draft {
         self.job().is_mostly_idle = false;
         let length = 7 * self.period() + 10 * MINUTE;
         self.add_before_run(length, Event::Fails { job: 0, length });
+    }
+
+    /// A start goes on within its period, in the last seconds of that, or in the next one.
+    fn hold_up_starts(&mut self) {
+        let period = self.period();
+        let place = self.pick(&[HoldUp::InScheduler, HoldUp::AtLogin, HoldUp::AfterGrant]);
+        let by = self.pick(&[
+            period / 10,
+            period * 6 / 10,
+            period - 4 * SECOND,
+            period + 2 * SECOND,
+            period * 3 / 2,
+        ]);
+        let length = period * self.pick(&[1, 1, 3]);
+        self.add_before_run(
+            length + by,
+            Event::StartsHeldUp {
+                job: 0,
+                place,
+                by,
+                length,
+            },
+        );
     }
 
     fn interrupt_long_run(&mut self) {

@@ -179,6 +179,18 @@ fn describe(scenario: &Scenario, event: &Event) -> String {
         Event::GrowsSlower { length: it, .. } => {
             format!("{key} grows slower, up to {}", length(it))
         }
+        Event::StartsHeldUp {
+            place,
+            by,
+            length: it,
+            ..
+        } => {
+            format!(
+                "for {}, each start of {key} is held up by {}: {place:?}",
+                length(it),
+                length(by)
+            )
+        }
         Event::LockedOut { how, length: it } => {
             format!("web-1 is locked out for {}: {how:?}", length(it))
         }

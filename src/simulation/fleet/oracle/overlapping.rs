@@ -1,7 +1,7 @@
 //! Rules 1, 2, 5 and 6 for a job with `--shared`.
 //!
-//! docs/reference/run-schedules.md#runs-that-may-overlap: each due time starts once, even if earlier runs are still going.
-//! If a run fails or its host dies, `alert` reports its due time.
+//! docs/reference/run-schedules.md#runs-that-may-overlap: each due time starts once and in its own period, even if
+//! earlier runs are still going. If a run fails or its host dies, `alert` reports its due time.
 
 use super::reported::AWAITS_SUMMARY;
 use super::statements::{is_rerun, stated_count};
@@ -18,15 +18,8 @@ use crate::simulation::fleet::scheduler::{DAY, MINUTE, SECOND};
 const TIME_TO_BEGIN: i64 = 35 * SECOND;
 
 pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
-    // `reruns.rs` judges a rerun.
     for due in &truth.dues {
-        if let Some(second) = begun_runs(truth, due.at)
-            .skip(1)
-            .find(|run| run.by != Starter::Rerun)
-        {
-            let kind = "a second start under --shared";
-            violations.add((2, kind), second.life.start, &truth.job.key);
-        }
+        check_period(truth, due, violations);
     }
 
     for start in truth.starts.iter().filter(|it| is_unhindered(truth, it)) {
@@ -48,6 +41,35 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     check_silence(truth, violations);
 }
 
+/// A job that reads the clock does the work of the period in which it begins, whatever its due time.
+fn check_period(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
+    let begun = truth.runs.iter().filter(|run| {
+        (due.at..due.next).contains(&run.life.start)
+            && run.by != Starter::OtherCommand
+            && run.end != SimulatedRunState::NotExecuted
+    });
+    let is_asked_for = |run: &Run| {
+        let mut reruns = truth.log.reruns.iter();
+        reruns.any(|it| it.start == Some(run.start) && it.has("--despite-at-most-once"))
+    };
+
+    for (place, run) in begun.enumerate() {
+        let (now, key) = (run.life.start, &truth.job.key);
+        if place > 0 && !is_asked_for(run) {
+            violations.add((2, "two runs begin in one period"), now, key);
+        }
+        if run.due != due.at || truth.is_in_last_seconds(due, now) {
+            violations.add((2, "a run begins outside its own period"), now, key);
+        }
+    }
+}
+
+/// Returns for how long cron's starts for a due time stand still.
+fn time_held_up(truth: &Truth<'_>, due: i64) -> i64 {
+    let hold_up = truth.scenario.hold_up(truth.number, due);
+    hold_up.map_or(0, |(_, by)| by)
+}
+
 /// docs/jobs.md#when-a-job-fails-or-is-interrupted: a command that could not be executed is always tried again.
 fn begun_runs<'a>(truth: &Truth<'a>, due: i64) -> impl Iterator<Item = &'a Run> {
     let runs = truth.runs_for(due);
@@ -56,7 +78,10 @@ fn begun_runs<'a>(truth: &Truth<'a>, due: i64) -> impl Iterator<Item = &'a Run> 
 
 /// Returns whether only the job's own runs could be in the way of a start by cron.
 fn is_unhindered(truth: &Truth<'_>, start: &Start) -> bool {
-    let span = start.due..start.life.start + TIME_TO_BEGIN;
+    let held_up = time_held_up(truth, start.due);
+    let span = start.due..start.life.start + held_up + TIME_TO_BEGIN;
+    // A longer hold-up may cost the start its period, or its lease.
+    let is_in_time = held_up <= (truth.job.period / 10).min(truth.job.effective_ttl() / 3);
     // A lease outlasts a dead host.
     let with_leases = span.start - truth.job.effective_ttl()..span.end;
     let is_key_taken = truth.blocks.iter().any(|it| overlap(&it.life, &span))
@@ -68,13 +93,14 @@ fn is_unhindered(truth: &Truth<'_>, start: &Start) -> bool {
     let has_lost_reply = truth.log.lost_replies.iter().any(|at| span.contains(at));
 
     start.by == Starter::Cron
+        && is_in_time
         && span.end < truth.scenario.end
         && !truth.log.is_cut_off(start.host, &span)
         && !(is_key_taken || is_host_off || is_resolved || has_lost_reply)
 }
 
 fn fault_of_start(truth: &Truth<'_>, start: &Start) -> Option<&'static str> {
-    let limit = start.life.start + TIME_TO_BEGIN;
+    let limit = start.life.start + time_held_up(truth, start.due) + TIME_TO_BEGIN;
     if !truth.runs_for(start.due).any(|run| run.life.start <= limit) {
         return Some("a due time gets no run although nothing is in its way");
     }

@@ -169,6 +169,7 @@ fn false_result(truth: &Truth<'_>, rerun: &Rerun, run: Option<&Run>) -> Option<K
             .downtimes
             .iter()
             .any(|it| overlap(&it.life, &span))
+        || truth.scenario.hold_up(truth.number, latest.at).is_some()
         || (truth.job.is_shared && truth.is_in_last_seconds(latest, rerun.at));
     let is_protected = truth.job.at_most_once || truth.job.is_shared;
     let is_allowed = if is_done {

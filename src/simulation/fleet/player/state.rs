@@ -2,9 +2,10 @@
 
 use crate::commands::start::simulated::{GrantedRun, WaitingRun};
 use crate::job::supervisor::Supervisor;
-use crate::lease::acquire::Acquisition;
+use crate::lease::acquire::{Acquisition, Step};
 use crate::lease::call::Reply;
 use crate::simulation::fleet::log::{Block, Starter};
+use crate::simulation::fleet::scenario::HoldUp;
 use crate::store::simulated::Tables;
 use crate::system::clock::Tick;
 
@@ -29,6 +30,8 @@ pub(super) struct Process {
     /// When its job will end, and with which status. `None` stands for SIGTERM.
     pub job_end: Option<(i64, Option<u8>)>,
     pub wakes_at: i64,
+    /// Where it has yet to stand still, and for how long.
+    pub hold_up: Option<(HoldUp, i64)>,
     /// It is taken out while the process handles an event.
     pub stage: Option<Stage>,
 }
@@ -36,6 +39,8 @@ pub(super) struct Process {
 pub(super) enum Stage {
     /// While it sleeps in the store's queue, the answer is held back.
     Acquiring(Box<WaitingRun>, Box<Acquisition>, Option<(Tick, Reply)>),
+    /// It stands still before this step.
+    HeldUp(Box<WaitingRun>, Box<Acquisition>, Box<Step>),
     Supervising(Box<GrantedRun>, Box<Supervisor>),
 }
 
