@@ -7,17 +7,19 @@
 //!
 //! Most operations take one round trip: the store assumes that the key is unchanged since the last
 //! read, or unused. The server answers each change with the key's cells, so a wrong assumption
-//! costs one more round trip.
+//! costs one more round trip. A rule about a job's records reads the key first.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `contract.rs` | the interface to a server |
 //! | `record.rs` | the texts in the cells |
 //! | `store.rs` | the operations |
+//! | `cache.rs` | the last answer, and what may be decided from it |
 //! | `queue.rs` | the waiters |
 //! | `state.rs` | what a key remembers between its runs |
 //! | `quorum.rs` | several servers, of which a majority must agree |
 
+mod cache;
 mod contract;
 #[cfg(test)]
 mod fuzz;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::contract::{CellName, Freshness, KvBackend, Snapshot};
+use super::contract::{CellName, KvBackend, Snapshot};
 use super::quorum::Quorum;
 use super::store::{KvStore, settling_holder};
 use crate::lock::{Holder, Key, Terms, Waiter};
@@ -53,7 +53,7 @@ impl<C: KvBackend> QueueStore for KvStore<C> {
             }
         }
         if !plan.sleep.is_zero() {
-            self.limit_cache_freshness(Freshness::Guess);
+            self.cache.distrust();
             self.cells.sleep(&last_seen, &waiter.id, plan.sleep)?;
         }
 
@@ -79,7 +79,7 @@ impl<C: KvBackend> KvStore<C> {
             snapshot = self.read_with_all_waiters(&waiter.key)?;
         }
 
-        self.ignore_waiters_behind(own_mark(&snapshot));
+        self.cache.ignore_waiters_behind(own_mark(&snapshot));
         Ok(queue_view(&snapshot, waiter))
     }
 }

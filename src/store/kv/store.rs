@@ -3,6 +3,7 @@
 use std::mem;
 use std::time::Duration;
 
+use super::cache::{Cache, Source};
 use super::contract::{
     CellChange, CellName, ChangeOutcome, Freshness, KvBackend, Mutation, Snapshot,
 };
@@ -13,7 +14,7 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, State, Token, Ttl,
     is_state_slot, retired_slots, rules, to_millis,
 };
-use crate::records::Mark;
+use crate::records::{Job, Mark};
 use crate::store::Declarations;
 use crate::store::check_out;
 use crate::store::contract::{Admin, History, Link, Locks, Records};
@@ -29,44 +30,28 @@ use crate::system::clock::{self, Tick};
 const KEYS_PER_PAGE: u32 = 1000;
 /// How often a change is retried because other clients have changed the key.
 const MAX_ATTEMPTS: u32 = 20;
-/// How long a read may stand in for that of the next operation. A distant server's answer is as old.
-const JUST_READ: Duration = Duration::from_millis(50);
-
-/// What the last operation was, if its answer can save the next one a read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum LastOperation {
-    /// It has read the whole key, so an attempt that follows at once knows who is waiting.
-    Read,
-    /// It has granted a lease. Its answer has all that earlier holders have recorded, which decides
-    /// whether the job runs.
-    Grant,
-    Other,
-}
 
 /// A store on a key-value server.
 #[derive(Debug)]
 pub(crate) struct KvStore<C> {
     pub(super) cells: C,
-    /// The snapshot of the last key read or changed, and when it arrived. Backends keep no copy.
-    last: Option<(Snapshot, Tick)>,
+    pub(super) cache: Cache,
     /// The lease that this store has last granted or extended.
     pub(super) own: Option<Row>,
     pub(super) queue: Queue,
     /// Whether this store may have made a change that a later start relies on, and that the server's
     /// replicas have not confirmed.
     is_unconfirmed: bool,
-    last_operation: LastOperation,
 }
 
 impl<C: KvBackend> KvStore<C> {
     pub(crate) fn new(cells: C) -> Self {
         Self {
             cells,
-            last: None,
+            cache: Cache::default(),
             own: None,
             queue: Queue::default(),
             is_unconfirmed: false,
-            last_operation: LastOperation::Other,
         }
     }
 
@@ -75,33 +60,18 @@ impl<C: KvBackend> KvStore<C> {
         if let Some(dialer) = self.cells.dialer_mut() {
             dialer.begin_operation(self.own.is_some());
         }
-        self.last_operation = LastOperation::Other;
-
-        // This operation may need the cells that the last one has left out.
-        self.last
-            .take_if(|(snapshot, _)| !snapshot.only_slots.is_empty());
-        self.limit_cache_freshness(Freshness::Remembered);
+        self.cache.begin_operation();
         self
     }
 
-    pub(super) fn limit_cache_freshness(&mut self, freshness: Freshness) {
-        if let Some((snapshot, _)) = &mut self.last {
-            snapshot.freshness = snapshot.freshness.min(freshness);
-        }
+    /// See [`Cache::for_leases`].
+    pub(super) fn cached_snapshot(&self, key: &Key) -> Snapshot {
+        self.cache.for_leases(key, clock::now())
     }
 
-    /// Returns the cached snapshot of a key, or an empty one. The snapshot's time is advanced by its age,
-    /// but is never ahead of the server's clock.
-    pub(super) fn cached_snapshot(&self, key: &Key) -> Snapshot {
-        let (mut snapshot, at) = match &self.last {
-            Some((snapshot, at)) if snapshot.key == *key => (snapshot.clone(), *at),
-            _ => return Snapshot::unused(key),
-        };
-        if snapshot.freshness != Freshness::Current {
-            let passed = to_millis(clock::now() - at);
-            snapshot.now = snapshot.now.saturating_add_unsigned(passed);
-        }
-        snapshot
+    /// See [`Cache::has_just_read`].
+    pub(super) fn has_just_read(&self, key: &Key) -> bool {
+        self.cache.has_just_read(key, clock::now())
     }
 
     /// Reads a key. If this client has joined the key's queue, the waiters behind it may be missing.
@@ -109,83 +79,69 @@ impl<C: KvBackend> KvStore<C> {
         self.read_slots(key, &[])
     }
 
-    /// Makes sure that the cache has the key. That is enough to record the end of a run: the write
-    /// fails if another client has changed those records since, and is then decided again.
-    fn read_unless_cached(&mut self, key: &Key) -> Result<()> {
-        if self.cached_snapshot(key).freshness == Freshness::Guess {
-            self.read(key)?;
-        }
-        Ok(())
-    }
-
-    /// Returns whether the last operation has read the key with all its waiters a moment ago.
-    pub(super) fn has_just_read(&self, key: &Key) -> bool {
-        self.last_operation == LastOperation::Read
-            && self.last.as_ref().is_some_and(|(snapshot, at)| {
-                snapshot.key == *key
-                    && snapshot.only_waiters_up_to.is_none()
-                    && clock::now() - *at < JUST_READ
-            })
-    }
-
     pub(super) fn read_with_all_waiters(&mut self, key: &Key) -> Result<Snapshot> {
-        self.last = None;
+        self.cache.clear();
         self.read(key)
-    }
-
-    /// Lets further reads of the cached key leave out the waiters behind the one with this mark.
-    pub(super) fn ignore_waiters_behind(&mut self, mark: Option<u64>) {
-        if let Some((snapshot, _)) = &mut self.last {
-            snapshot.only_waiters_up_to = mark;
-        }
     }
 
     /// Reads the cells in some slots of a key, or all cells if `slots` is empty.
     fn read_slots(&mut self, key: &Key, slots: &[u16]) -> Result<Snapshot> {
-        self.limit_cache_freshness(Freshness::Guess);
+        self.cache.distrust();
         let wanted = Snapshot {
             only_slots: slots.to_vec(),
             ..self.cached_snapshot(key)
         };
 
         let (_, snapshot) = self.change(&wanted, &[])?;
-        self.last = Some((snapshot.clone(), clock::now()));
+        self.cache.keep(snapshot.clone(), clock::now());
         Ok(snapshot)
     }
 
     /// Reads a key for a rule that needs the time of day. If the key has no cells, ZooKeeper needs
     /// a separate request for the time.
-    fn read_with_time(&mut self, key: &Key, slots: &[u16]) -> Result<()> {
-        if self.read_slots(key, slots)?.now == 0 {
-            self.cells.time()?;
-            self.read_slots(key, slots)?;
+    fn read_with_time(&mut self, key: &Key, slots: &[u16]) -> Result<Snapshot> {
+        let snapshot = self.read_slots(key, slots)?;
+        if snapshot.now != 0 {
+            return Ok(snapshot);
         }
-        Ok(())
+        self.cells.time()?;
+        self.read_slots(key, slots)
     }
 
-    /// Applies the changes that `decide` returns, and calls `decide` again if the cached snapshot
-    /// was stale. Returns the last answer of `decide`, and the key's new snapshot.
+    /// Like [`Self::decide_from`], with the cached snapshot. It is for leases and waiters, and for changes
+    /// that depend only on the cells that they write.
     pub(super) fn decide_and_apply<T>(
         &mut self,
         key: &Key,
         decide: impl Fn(&Snapshot) -> (T, Vec<CellChange>),
     ) -> Result<(T, Snapshot)> {
+        self.decide_from(self.cached_snapshot(key), decide)
+    }
+
+    /// Applies the changes that `decide` returns, and calls `decide` again if `snapshot` was
+    /// stale. Returns the last answer of `decide`, and the key's new snapshot.
+    fn decide_from<T>(
+        &mut self,
+        mut snapshot: Snapshot,
+        decide: impl Fn(&Snapshot) -> (T, Vec<CellChange>),
+    ) -> Result<(T, Snapshot)> {
         for _ in 0..MAX_ATTEMPTS {
-            let snapshot = self.cached_snapshot(key);
             let (answer, changes) = decide(&snapshot);
             if changes.is_empty() && snapshot.freshness == Freshness::Current {
                 return Ok((answer, snapshot));
             }
 
             // After an error, nothing is known about the key.
-            self.last = None;
+            self.cache.clear();
             let (done, after) = self.change(&snapshot, &changes)?;
-            self.last = Some((after.clone(), clock::now()));
+            self.cache.keep(after.clone(), clock::now());
             if done && !changes.is_empty() {
                 return Ok((answer, after));
             }
+            snapshot = after;
         }
 
+        let key = snapshot.key;
         let text =
             format!("cannot update the key \"{key}\", because other clients keep changing it");
         Err(StoreError::Transient(text.into()))
@@ -226,10 +182,54 @@ impl<C: KvBackend> KvStore<C> {
         !removes_own_lease && !change.extends_lease()
     }
 
-    /// Applies a rule to the slots of a key.
+    /// Applies a rule to the leases and the block of a key.
     fn apply<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
         let (answer, _) = self.decide_and_apply(key, |snapshot| snapshot.apply(&rule))?;
         Ok(answer)
+    }
+
+    /// Applies a rule to the records of a key: those in `slots`, or all if it is empty. Reads the key first,
+    /// unless the cache has a snapshot [that such a rule may see](Cache::for_records).
+    fn apply_to_records<T>(
+        &mut self,
+        key: &Key,
+        slots: &[u16],
+        rule: impl Fn(&mut Rows, Now) -> T,
+    ) -> Result<T> {
+        let decide = |snapshot: &Snapshot| snapshot.apply(&rule);
+        // A snapshot of all slots would make the server answer with all of them.
+        if slots.is_empty()
+            && let Some(cached) = self.cache.for_records(key, clock::now())
+        {
+            return Ok(self.decide_from(cached, decide)?.0);
+        }
+
+        let snapshot = self.read_with_time(key, slots)?;
+        let (answer, _) = self.decide_from(snapshot, decide)?;
+        self.cache.note_source(Source::Read);
+        Ok(answer)
+    }
+
+    /// Releases a lease in one round trip. If the answer shows a scheduled job, which may have been
+    /// declared during the run, records the run's end there. The lease is released even if that fails.
+    fn release_without_reading(
+        &mut self,
+        grant: &Grant,
+        end: End,
+        entry: Option<&Entry>,
+    ) -> Result<Released> {
+        let (released, after) = self.decide_and_apply(&grant.key, |snapshot| {
+            snapshot.apply(|rows, now| rules::release(rows, grant, end, now))
+        })?;
+
+        if released == Released::Released
+            && let Some(entry) = entry
+            && after.rows().values().any(Row::holds_schedule)
+        {
+            let rule = |rows: &mut _, now| check_out::record_unscheduled_run_end(rows, entry, now);
+            self.apply_to_records(&grant.key, &[], rule).ok();
+        }
+        Ok(released)
     }
 
     /// Gives a lease another token. Returns the new grant, or `None` if it is not held.
@@ -240,7 +240,7 @@ impl<C: KvBackend> KvStore<C> {
             Some(row.clone())
         })?;
         if self.own.is_some() {
-            self.last_operation = LastOperation::Grant;
+            self.cache.note_source(Source::Grant);
         }
         Ok(self.own.as_ref().map(|row| row.grant.clone()))
     }
@@ -297,17 +297,17 @@ impl<C: KvBackend> KvStore<C> {
         key: &Key,
         wanted: impl Fn(&Owner) -> bool,
     ) -> Result<Vec<Owner>> {
-        self.begin_operation().read(key)?;
-        self.apply(key, |rows, _| {
-            let mut removed = Vec::new();
-            for slot in retired_slots() {
-                let is_wanted = rows.get(&slot).is_some_and(|row| wanted(&row.grant.owner));
-                if is_wanted && let Some(row) = rows.remove(&slot) {
-                    removed.push(row.grant.owner);
+        self.begin_operation()
+            .apply_to_records(key, &[], |rows, _| {
+                let mut removed = Vec::new();
+                for slot in retired_slots() {
+                    let is_wanted = rows.get(&slot).is_some_and(|row| wanted(&row.grant.owner));
+                    if is_wanted && let Some(row) = rows.remove(&slot) {
+                        removed.push(row.grant.owner);
+                    }
                 }
-            }
-            removed
-        })
+                removed
+            })
     }
 
     /// Removes the rows and waiters of `owners`, and the `overtaken` waiters that are still silent.
@@ -339,7 +339,7 @@ impl<C: KvBackend> KvStore<C> {
     pub(super) fn read_snapshots(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
         if let Some(key) = key {
             let snapshot = self.begin_operation().read(key)?;
-            self.last_operation = LastOperation::Read;
+            self.cache.note_source(Source::Read);
             return Ok(vec![snapshot]);
         }
 
@@ -360,6 +360,16 @@ impl<C: KvBackend> KvStore<C> {
             }
         }
     }
+}
+
+/// Returns whether a release may have to record its run for a scheduled job, as far as the `cached` snapshot
+/// shows. The next holder has to find a success, so one change must then do both.
+fn may_count_for_job(entry: &Entry, cached: &Snapshot) -> bool {
+    if entry.every.is_some() || cached.freshness == Freshness::Guess {
+        return true;
+    }
+    let job = Job::from_rows(&cached.rows(), cached.now_for_rules());
+    entry.succeeded() && job.is_some_and(|job| job.last_ended_token() != entry.grant.token)
 }
 
 /// Returns the answer of a [closed](Snapshot::closed) server to a request that it would otherwise
@@ -410,11 +420,8 @@ impl<C: KvBackend> Locks for KvStore<C> {
         self.queue.terms = request.terms;
         let knows_waiters = request.yields && self.has_just_read(&request.key);
         self.begin_operation();
-        if let Some((snapshot, _)) = &mut self.last
-            && snapshot.freshness == Freshness::Remembered
-            && (knows_waiters || self.queue.has_seen_free_slot())
-        {
-            snapshot.freshness = Freshness::Reserved;
+        if knows_waiters || self.queue.has_seen_free_slot() {
+            self.cache.reserve();
         }
 
         // The cached snapshot may lack waiters, and rows left by earlier attempts.
@@ -450,7 +457,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             let text = "the server's response does not include the lease it granted";
             return Err(StoreError::Unavailable(text.into()));
         };
-        self.last_operation = LastOperation::Grant;
+        self.cache.note_source(Source::Grant);
         Ok(Acquired::from_grant(grant.clone(), request, holders))
     }
 
@@ -485,9 +492,14 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let released = self.begin_operation().apply(&grant.key, |rows, now| {
-            check_out::release(rows, grant, end, entry, now)
-        })?;
+        let cached = self.begin_operation().cached_snapshot(&grant.key);
+        let released = if entry.is_some_and(|entry| may_count_for_job(entry, &cached)) {
+            self.apply_to_records(&grant.key, &[], |rows, now| {
+                check_out::release(rows, grant, end, entry, now)
+            })?
+        } else {
+            self.release_without_reading(grant, end, entry)?
+        };
 
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
@@ -601,21 +613,11 @@ impl<C: KvBackend> Records for KvStore<C> {
         amendment: Amendment<'_>,
         rule: &Rule<'_>,
     ) -> Result<Vec<RuleAnswer>> {
-        let follows_grant = self.last_operation == LastOperation::Grant
-            && self.own.as_ref().is_some_and(|own| own.grant.key == *key);
-        self.begin_operation();
-
-        match amendment {
-            Amendment::Decision if follows_grant => {}
-            Amendment::Decision => self.read_with_time(key, &[])?,
-            Amendment::OfSlots(slots) => self.read_with_time(key, slots)?,
-            Amendment::EndOfRun => self.read_unless_cached(key)?,
-        }
-        let answer = self.apply(key, rule)?;
-
-        if amendment == Amendment::Decision && !follows_grant {
-            self.last_operation = LastOperation::Read;
-        }
+        let slots = match amendment {
+            Amendment::OfSlots(slots) => slots,
+            Amendment::Decision | Amendment::EndOfRun => &[],
+        };
+        let answer = self.begin_operation().apply_to_records(key, slots, rule)?;
         Ok(vec![answer])
     }
 
@@ -637,8 +639,8 @@ impl<C: KvBackend> Records for KvStore<C> {
             is_held
         };
 
-        let read = self.begin_operation().read_unless_cached(&grant.key);
-        match read.and_then(|()| self.apply(&grant.key, record_and_release)) {
+        self.begin_operation();
+        match self.apply_to_records(&grant.key, &[], record_and_release) {
             Ok(true) => {
                 self.own.take_if(|own| own.grant == *grant);
                 Ok(true)
@@ -694,8 +696,8 @@ impl<C: KvBackend> Admin for KvStore<C> {
                 break;
             }
 
-            self.last = Some((snapshot.clone(), clock::now()));
-            self.limit_cache_freshness(Freshness::Guess);
+            self.cache.keep(snapshot.clone(), clock::now());
+            self.cache.distrust();
             let (removed, _) =
                 self.decide_and_apply(&snapshot.key, |latest| plan_sweep(latest, &stale_waiters))?;
 

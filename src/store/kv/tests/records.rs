@@ -5,14 +5,58 @@ use std::rc::Rc;
 
 use super::*;
 use crate::lock::rules::Rows;
-use crate::lock::{Now, Phase, Row, SLOTS_MAX, Token};
+use crate::lock::{Ending, Holder, Now, Phase, Row, SLOTS_MAX, Token};
+use crate::records::{Job, change_job};
+use crate::schedule::{Every, ScheduledStart};
+use crate::store::check_out;
+use crate::system::moment::HostTime;
 use crate::system::simulated::{SimulatedHost, set_host_of_thread};
 
 /// The first slot that holds a record and no lease.
 const RECORD: u16 = SLOTS_MAX;
 
+const HOURLY: &str = "CRON_TZ=UTC 0 * * * *";
+
 fn key() -> Key {
     Key::new("k").expect("a key")
+}
+
+/// Returns a server whose clock is past 0, which would mean that a read has not shown the time.
+fn started_server() -> FakeBackend {
+    let server = FakeBackend::default();
+    server.pass(1);
+    server
+}
+
+fn change_job_on(store: &mut dyn Backend, rule: fn(&mut Job, &[Holder])) {
+    let answer = store.amend(&key(), |rows, now| change_job(rows, &key(), now, rule));
+    answer.expect("an answer");
+}
+
+fn declare(store: &mut dyn Backend) {
+    change_job_on(store, |job, _| {
+        job.is_known = true;
+        job.set_times(Duration::from_secs(3600), Some(HOURLY.into()));
+    });
+}
+
+fn job_on(store: &mut dyn Backend) -> Job {
+    store.schedules(Some(&key())).expect("an answer").remove(0)
+}
+
+fn hourly_start() -> ScheduledStart {
+    let calendar = HOURLY.parse().expect("a calendar");
+    ScheduledStart::starting_at(Every::Calendar(calendar), HostTime::from_unix_millis(1000))
+}
+
+fn exited(mut run: Entry, status: u8) -> Entry {
+    // A schedule without a host has had no success.
+    run.claimant.host = "web-1".into();
+    Entry {
+        ending: Ending::Exited,
+        status: Some(status),
+        ..run
+    }
 }
 
 /// Adds one to a counter in a record, and returns the new value.
@@ -49,16 +93,22 @@ fn count_and_release(store: &mut dyn Backend, entry: &Entry) -> Result<bool, Sto
 
 #[test]
 fn only_the_decision_right_after_a_grant_needs_no_read() {
-    let server = FakeBackend::default();
-    let mut store = server.open();
-    server.pass(1);
-    acquire(&mut store);
-    server.exchanges();
+    let host = Rc::new(RefCell::new(SimulatedHost::with_only_a_clock()));
+    set_host_of_thread(Some(Rc::clone(&host)));
 
-    count_on(&mut store);
-    assert_eq!(server.exchanges(), 1);
-    count_on(&mut store);
-    assert_eq!(server.exchanges(), 2);
+    for (age_ms, exchanges) in [(49, 1), (50, 2)] {
+        let server = started_server();
+        let mut store = server.open();
+        acquire(&mut store);
+        host.borrow_mut().now += age_ms;
+        server.exchanges();
+
+        count_on(&mut store);
+        assert_eq!(server.exchanges(), exchanges, "after {age_ms} ms");
+        count_on(&mut store);
+        assert_eq!(server.exchanges(), 2);
+    }
+    set_host_of_thread(None);
 }
 
 #[test]
@@ -88,9 +138,9 @@ fn a_lease_ends_only_with_the_record_of_its_run() {
 }
 
 #[test]
-fn the_end_of_a_run_takes_one_exchange_unless_another_host_has_changed_the_records() {
+fn the_end_of_a_run_takes_one_read_and_one_write() {
     for rivals in [0, 1] {
-        let server = FakeBackend::default();
+        let server = started_server();
         let mut store = server.open();
         let entry = acquire_for_run(&mut store);
         for _ in 0..rivals {
@@ -99,9 +149,85 @@ fn the_end_of_a_run_takes_one_exchange_unless_another_host_has_changed_the_recor
 
         server.exchanges();
         assert!(count_and_release(&mut store, &entry).expect("an answer"));
-        assert_eq!(server.exchanges(), 1 + rivals);
+        assert_eq!(server.exchanges(), 2);
         assert_eq!(count_on(&mut server.open()), 2 + rivals);
     }
+}
+
+#[test]
+fn a_block_does_not_excuse_a_run_that_fails_during_it() {
+    for is_released_separately in [false, true] {
+        let server = started_server();
+        let (mut store, mut operator) = (server.open(), server.open());
+        let store: &mut dyn Backend = &mut store;
+        declare(store);
+        let failure = exited(acquire_for_run(store), 3);
+
+        let hour = Some(Duration::from_secs(3600));
+        let block = operator.block_all(&[key()], hour, &Claimant::default());
+        block.expect("a block");
+        change_job_on(&mut operator, Job::note_block);
+        server.pass(5);
+
+        let start = hourly_start();
+        if is_released_separately {
+            store.note_run(&failure, &start).expect("an answer");
+        } else {
+            let rule = |rows: &mut _, now| check_out::record_run_end(rows, &failure, &start, now);
+            let answer = store.release_with_records(&failure, DONE, None, &rule);
+            assert!(answer.expect("an answer"));
+        }
+
+        let job = job_on(&mut operator);
+        let excused = job.coverage.maintenance.expect("the block's window");
+        assert!(excused.from > job.last_failure().expect("a failure").at);
+    }
+}
+
+#[test]
+fn the_release_of_a_plain_run_reads_first_only_under_the_key_of_a_job() {
+    for (is_job, exchanges) in [(false, 1), (true, 2)] {
+        let server = started_server();
+        let mut store = server.open();
+        if is_job {
+            declare(&mut store);
+        }
+        let success = exited(acquire_for_run(&mut store), 0);
+
+        server.exchanges();
+        let answer = store.release(&success.grant, DONE, Some(&success));
+        assert_eq!(answer.expect("an answer"), Released::Released);
+        assert_eq!(server.exchanges(), exchanges);
+        assert!(!is_job || job_on(&mut store).last_success().is_some());
+    }
+}
+
+#[test]
+fn a_plain_run_counts_for_a_job_that_was_declared_meanwhile() {
+    let server = started_server();
+    let mut store = server.open();
+    let success = exited(acquire_for_run(&mut store), 0);
+    declare(&mut server.open());
+
+    let answer = store.release(&success.grant, DONE, Some(&success));
+    assert_eq!(answer.expect("an answer"), Released::Released);
+    assert!(job_on(&mut store).last_success().is_some());
+}
+
+#[test]
+fn a_run_that_has_checked_out_is_released_without_another_read() {
+    let server = started_server();
+    let mut store = server.open();
+    let store: &mut dyn Backend = &mut store;
+    let success = exited(acquire_for_run(store), 0);
+    store
+        .note_run(&success, &hourly_start())
+        .expect("an answer");
+
+    server.exchanges();
+    let answer = store.release(&success.grant, DONE, Some(&success));
+    assert_eq!(answer.expect("an answer"), Released::Released);
+    assert_eq!(server.exchanges(), 1);
 }
 
 #[test]
