@@ -1,7 +1,7 @@
 //! What `block`, `unblock`, `retire` and `resolve` add to the history.
 //!
-//! `retire` and `resolve` end a key's trouble through the history. Hosts with earlier versions must
-//! see that the trouble has ended, or they would alert again. So an expired lease moves to the
+//! `retire` and `resolve` end a key's trouble through the history, because `status` and `alert` count
+//! failures there, and a key without a schedule has no other record. So an expired lease moves to the
 //! history, as with `gc`, and a new entry is added after the failures.
 
 use anyhow::Error;

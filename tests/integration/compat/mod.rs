@@ -13,6 +13,7 @@ mod fresh;
 pub(crate) mod hosts;
 mod keys;
 mod options;
+mod overlap;
 mod services;
 mod state;
 mod stored;
@@ -163,10 +164,18 @@ mod beside_9830a91f {
     );
 }
 
-/// The latest release.
 mod beside_3c4c4d85 {
     beside_format!(
         "3c4c4d85",
+        services::the_record_of_a_service_stays,
+        state::the_record_of_a_move_stays
+    );
+}
+
+/// The latest release.
+mod beside_661c0fe7 {
+    beside_format!(
+        "661c0fe7",
         cross::a_waiter_is_served,
         cross::a_job_is_stopped_by_force,
         cross::a_script_is_stopped_by_force,
@@ -180,6 +189,8 @@ mod beside_3c4c4d85 {
         fleet::a_service_outlasts_an_old_host,
         fleet::a_scheduled_job_runs_once,
         fleet::a_cron_line_runs_once_whoever_fails_first,
+        overlap::the_records_of_overlapping_runs_stay,
+        overlap::a_run_in_progress_is_not_started_again,
         services::the_record_of_a_service_stays,
         services::a_waiter_for_one_slot_does_not_hold_up_another,
         state::two_jobs_under_one_key_are_noticed,
@@ -194,7 +205,7 @@ mod beside_3c4c4d85 {
         upgrade::init_needs_no_more_rights
     );
     on_stores!(
-        "3c4c4d85",
+        "661c0fe7",
         [row_lock: RowLock, postgres_session_lock: SessionLock],
         [
             cross::a_waiter_is_served,
@@ -215,11 +226,11 @@ mod beside_3c4c4d85 {
         ]
     );
     decade!(
-        "3c4c4d85",
+        "661c0fe7",
         a_new_store_is_still_trimmed,
         [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
     );
-    checks!("3c4c4d85", [
+    checks!("661c0fe7", [
         corpus: corpus::every_difference_is_listed,
         options: options::every_option_is_still_accepted,
         short_runs_of_a_service: services::short_runs_that_end_cleanly_begin_no_incident
