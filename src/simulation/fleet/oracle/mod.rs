@@ -56,6 +56,7 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
         let truth = Truth::of(scenario, log, job);
         successes::check(&truth, &mut violations);
         reruns::check(&truth, &mut violations);
+        incidents::check(&truth, &mut violations);
         // The other rules expect one run at a time.
         if truth.job.is_shared {
             overlapping::check(&truth, &mut violations);
@@ -66,7 +67,6 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
         required::check(&truth, &mut violations);
         repeats::check(&truth, &mut violations);
         critical::check(&truth, &mut violations);
-        incidents::check(&truth, &mut violations);
         statements::check(&truth, &mut violations);
         quiet::check(&truth, &mut violations);
         order::check(&truth, &mut violations);
