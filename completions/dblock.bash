@@ -2168,7 +2168,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__rerun)
-            opts="-k -h --key --dry-run --force --despite-at-most-once --help"
+            opts="-k -y -h --key --dry-run --force --despite-at-most-once --yes --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -659,6 +659,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand rerun" -s k -l key -d 'Sam
 complete -c dblock -n "__fish_dblock_using_subcommand rerun" -l dry-run -d 'Show the crontab entry, but don\'t run it'
 complete -c dblock -n "__fish_dblock_using_subcommand rerun" -l force -d 'Run the job even if it has already succeeded for its due time, unless it has --at-most-once'
 complete -c dblock -n "__fish_dblock_using_subcommand rerun" -l despite-at-most-once -d 'Start a job with --at-most-once again after a run that has failed or was interrupted'
+complete -c dblock -n "__fish_dblock_using_subcommand rerun" -s y -l yes -d 'Don\'t ask before a run for an earlier day, or one that may repeat a new --at-most-once job'
 complete -c dblock -n "__fish_dblock_using_subcommand rerun" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history hosts metrics force-release block unblock retire gc init doctor config completions crontab alert resolve rerun help" -f -a "run" -d 'Run a command while holding a lock'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history hosts metrics force-release block unblock retire gc init doctor config completions crontab alert resolve rerun help" -f -a "acquire" -d 'Acquire a lock and print its owner id'
