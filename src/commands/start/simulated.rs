@@ -2,12 +2,12 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
+use std::ffi::OsString;
 use std::sync::Arc;
 
-use clap::FromArgMatches as _;
-
 use super::dispatch;
-use crate::cli::{self, Invocation, StoreArgs};
+use super::parsing::Parsed;
+use crate::cli::{Invocation, StoreArgs};
 pub(crate) use crate::commands::rerun::simulated::WaitingRerun;
 pub(crate) use crate::commands::run::simulated::{GrantedRun, WaitingRun};
 use crate::commands::session::Session;
@@ -54,14 +54,17 @@ pub(crate) fn start_rerun(words: &[String]) -> Result<WaitingRerun, Exit> {
     })
 }
 
-fn session(invocation: &Invocation) -> Session {
-    let url = with_host(|host| host.url.clone()).expect("a simulated host");
-    // No file of this machine is read.
-    let without_files = || StoreArgs {
+/// No file of this machine is read.
+fn without_files() -> StoreArgs {
+    StoreArgs {
         config: Some("/dev/null".into()),
         no_defaults: true,
         ..StoreArgs::default()
-    };
+    }
+}
+
+fn session(invocation: &Invocation) -> Session {
+    let url = with_host(|host| host.url.clone()).expect("a simulated host");
     let read = |url: &String| {
         let args = StoreArgs {
             url: Some(url.into()),
@@ -85,13 +88,13 @@ fn parse(words: &[String]) -> Arc<Invocation> {
         if let Some(parsed) = known.get(words) {
             return parsed.clone();
         }
-        let matches = cli::command_for(&words[1]).try_get_matches_from(words);
-        let matches = matches.unwrap_or_else(|error| panic!("{words:?}: {error}"));
-        let mut invocation = Invocation::from_arg_matches(&matches).expect("a command");
-        if let Invocation::Run(run) = &mut invocation {
-            run.check(words)
-                .unwrap_or_else(|error| panic!("{words:?}: {error}"));
-        }
+        let args = Vec::from_iter(words.iter().map(OsString::from));
+        let typed = Parsed::as_typed(&args).unwrap_or_else(|error| panic!("{words:?}: {error}"));
+        let completed = typed.with_defaults(&args, &Sources::new(&without_files()));
+        let invocation = completed
+            .unwrap_or_else(|error| panic!("{words:?}: {error}"))
+            .invocation;
+
         if known.len() == REMEMBERED {
             known.clear();
         }
