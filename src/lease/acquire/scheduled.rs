@@ -146,7 +146,14 @@ impl Acquisition {
                 self.check_in_or_acquire(now)
             }
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
-                let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, Vec::new()));
+                // Only an overlapping run can be in the way of a start that has its own lease.
+                let mut in_the_way = holders;
+                in_the_way.retain(|row| {
+                    skip_reason == Some(SkipReason::Running)
+                        && row.is_running()
+                        && row.grant != grant
+                });
+                let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, in_the_way));
                 self.use_or_release_grant(refusal, grant, sent, now)
             }
             (Some(Pending::Rows(rows)), _) => {

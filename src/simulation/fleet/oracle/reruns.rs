@@ -142,6 +142,9 @@ fn false_result(truth: &Truth<'_>, rerun: &Rerun, run: Option<&Run>) -> Option<K
     let ended_at = rerun
         .start
         .map_or(rerun.at, |id| truth.log.starts[id].life.end);
+    if last_line.contains("was held until a moment ago") && truth.run_at(ended_at).is_some() {
+        return Some((5, "a rerun says that a run in progress is over"));
+    }
     let is_declined = rerun.has("--dry-run") || (rerun.was_asked() && !rerun.agrees);
     if is_declined || has_uncertain_times(truth, ended_at) {
         return None;
