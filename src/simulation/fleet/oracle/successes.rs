@@ -45,7 +45,9 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
 fn is_backed(truth: &Truth<'_>, shown: &ShownSuccess) -> bool {
     let is_stated = |at: i64| at <= shown.at && (at - shown.ended_at).abs() <= TOLERANCE;
     let mut runs = truth.runs.iter();
-    runs.any(|run| run.end == SimulatedRunState::Succeeded && is_stated(run.life.end))
+    // Not in the manual: unlike the history, the schedule has the time at which a success has reached the store.
+    let is_its_time = |run: &Run| is_stated(run.life.end) || is_stated(run.reported_at);
+    runs.any(|run| run.end == SimulatedRunState::Succeeded && is_its_time(run))
         || truth.commands("resolve").any(|it| is_stated(it.at))
 }
 
