@@ -34,6 +34,8 @@ impl Window {
             "export HOME='{}' PATH='{programs}':$PATH TZ={zone} TERM=dumb",
             home.display()
         ));
+        // `dblock rerun` asks if the host's own date has changed since 02:00.
+        terminal.line("mount --bind /usr/share/zoneinfo/$TZ /etc/localtime");
         terminal.line(OWN_SPOOL);
         terminal.line("stty -echo; PS1= PS2=; echo ready$((6 * 7))");
         terminal.expect("ready42");
