@@ -14,7 +14,7 @@ use super::result::RunResult;
 use super::service::ServiceReporter;
 use super::setup::Setup;
 use super::variables::job_variables;
-use crate::config::Settings;
+use crate::config::{self, Settings};
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseReading};
 use crate::job::nesting::{self, OuterLease};
@@ -132,9 +132,11 @@ impl Runner {
             return Ok(None);
         }
 
+        // A run for an earlier due time is recorded as another command, but its failures still count.
+        let as_typed = config::claimant(&self.run.spec.command, None);
         Ok(match self.read_schedule()? {
-            Some(state) if state.is_own_command(&self.setup.claimant) => {
-                let start = ScheduledStart::starting_at(state.every(), clock::host_time());
+            Some(job) if job.is_own_command(&as_typed) => {
+                let start = ScheduledStart::starting_at(job.every(), clock::host_time());
                 Some(start.period())
             }
             _ => None,
