@@ -108,21 +108,33 @@ fn stop_before_line(
 
     let now = clock::host_time();
     let day = DueDay::from_entry(found, now).filter(|_| !args.yes);
-    let risk = day.and_then(|day| question::find_risk(&day, &forecast, now));
+    let risk = day
+        .as_ref()
+        .and_then(|day| question::find_risk(day, &forecast, now));
     if args.dry_run {
         if let Some(risk) = risk {
             console.warn(&format_args!("warning: {risk}"));
         }
         return Ok(Some(Exit::SUCCESS));
     }
+
     let description = found.describe();
-    match risk {
-        None => console.notice(&format_args!("running {description}")),
-        Some(risk) if question::confirm(key, &description, &risk)? => {}
-        Some(_) => {
-            console.warn(&"nothing ran, because you did not confirm");
-            return Ok(Some(Status::Usage.into()));
-        }
+    let Some(risk) = risk else {
+        console.notice(&format_args!("running {description}"));
+        return Ok(None);
+    };
+    if !question::confirm(key, &description, &risk)? {
+        console.warn(&"nothing ran, because you did not confirm");
+        return Ok(Some(Status::Usage.into()));
+    }
+
+    // The answer is for the due time in the question. Cron may have run the next one by now.
+    let later = DueDay::from_entry(found, clock::host_time());
+    if later.map(|it| it.due_at) != day.map(|it| it.due_at) {
+        console.warn(&format_args!(
+            "nothing ran, because \"{key}\" has become due again since the question"
+        ));
+        return Ok(Some(Status::Busy.into()));
     }
     Ok(None)
 }

@@ -129,3 +129,19 @@ fn a_renamed_at_most_once_job_is_not_repeated_unasked() {
     site.run("dblock rerun bills --yes").code(0);
     assert_eq!(site.count_runs(), 2);
 }
+
+#[test]
+fn an_answer_does_not_count_for_a_due_time_that_has_come_since_the_question() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.install("root", &format!("{LAST_NIGHT} --key k -- job k\n"));
+
+    let script = r#"echo +0 >clock
+        clock='FAKETIME_TIMESTAMP_FILE=/run/shared/clock FAKETIME_NO_CACHE=1 DONT_FAKE_MONOTONIC=1'
+        { until grep -qs confirm screen; do sleep 0.1; done; echo +12h >clock; echo yes; } |
+            script -qefc "faketime -f +0 env -u FAKETIME $clock dblock rerun k --force" screen"#;
+    let refused = site.run(script).code(75);
+    assert!(refused.text().contains("due again"), "{refused:?}");
+    assert_eq!(site.count_runs(), 0);
+}
