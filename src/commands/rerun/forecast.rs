@@ -25,8 +25,8 @@ pub(super) struct Forecast {
     obstacle: Option<Obstacle>,
     /// Whether the entry, the settings or the stored job have `--at-most-once`.
     is_at_most_once: bool,
-    /// Whether the store has been seen to know the job.
-    is_known: bool,
+    /// Whether the store has the job, or `None` if it could not be asked.
+    is_known: Option<bool>,
     declared_since: Option<StoreTime>,
 }
 
@@ -46,7 +46,7 @@ impl Forecast {
         Self {
             obstacle: None,
             is_at_most_once: entry.is_at_most_once,
-            is_known: false,
+            is_known: None,
             declared_since: None,
         }
     }
@@ -88,7 +88,7 @@ impl Forecast {
         let mut forecast = Self {
             obstacle: None,
             is_at_most_once: policy.at_most_once || job.is_some_and(Job::is_at_most_once),
-            is_known: job.is_some(),
+            is_known: Some(job.is_some()),
             declared_since: job.and_then(|job| job.times.declared_since()),
         };
         let Some(job) = job else {
@@ -117,10 +117,23 @@ impl Forecast {
         self.obstacle.as_ref().is_some_and(|it| it.is_final)
     }
 
-    /// Returns whether a job that must not run twice may have had a run for this due time that the store lacks.
-    pub(super) fn may_repeat_unknown_run(&self, due_at: HostTime) -> bool {
+    /// Returns why `--at-most-once` may not keep the job from a second run for this due time, if it may not.
+    pub(super) fn doubt_about_at_most_once(&self, due_at: HostTime) -> Option<&'static str> {
+        if !self.is_at_most_once {
+            return None;
+        }
         let is_before_declaration = Some(due_at.taken_as_store_time()) < self.declared_since;
-        self.is_at_most_once && (!self.is_known || is_before_declaration)
+        match self.is_known {
+            Some(true) if !is_before_declaration => None,
+            Some(_) => Some(
+                "--at-most-once cannot tell whether the job has already run then, under another \
+                 key or without dblock",
+            ),
+            None => Some(
+                "dblock cannot ask the store beforehand, and --at-most-once protects the job only \
+                 if the store knew its key by then",
+            ),
+        }
     }
 
     /// Returns the result of a rerun that leaves its line alone, if the job would not start at once.

@@ -22,12 +22,7 @@ pub(super) fn find_risk(day: &DueDay, forecast: &Forecast, now: HostTime) -> Opt
     if earlier_day.is_some() {
         risks.push("a job that reads the clock will do today's work");
     }
-    if forecast.may_repeat_unknown_run(day.due_at) {
-        risks.push(
-            "--at-most-once cannot tell whether the job has already run then, under another key or \
-             without dblock",
-        );
-    }
+    risks.extend(forecast.doubt_about_at_most_once(day.due_at));
     if risks.is_empty() {
         return None;
     }

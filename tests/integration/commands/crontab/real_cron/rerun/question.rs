@@ -124,6 +124,12 @@ fn a_renamed_at_most_once_job_is_not_repeated_unasked() {
         .code(0);
     site.install("deploy", "DAILY RUN --key bills -- job\n");
     assert_asks("bills");
+    site.install_file(
+        "/etc/cron.d/app",
+        "DAILY deploy . ./.profile; RUN --key sourced --at-most-once -- job\n",
+    );
+    let refused = site.run("dblock rerun sourced").code(64);
+    refused.says(&["cannot ask the store"]);
     assert_eq!(site.count_runs(), 1);
 
     site.run("dblock rerun bills --yes").code(0);
