@@ -24,6 +24,10 @@ const SHARED: &[&str] = &[
     "--timeout=1h",
 ];
 
+/// The key of the job that the entries with [`FOLLOWER`] come after, and which stays done.
+const LEADER: &[&str] = &["--key", "leader", "--every", "@yearly", "--grace", "365d"];
+const FOLLOWER: &[&str] = &["--every", "* * * * *", "--keep-output", "--after=leader"];
+
 /// A line of one program on one store.
 struct Entry<'a> {
     program: &'a Path,
@@ -75,31 +79,51 @@ pub(crate) fn measure(report: &mut Report) {
         // A quorum refuses such a job.
         let shared = (!store.contains("quorum")).then(|| entry(&own, "shared", SHARED));
 
+        let follower = entry(&own, "follower", FOLLOWER);
+        let leader = dblock_run(&own, url)
+            .args(LEADER)
+            .args(["--", "true"])
+            .status();
+        assert!(leader.is_ok_and(|status| status.success()));
+
         // The key after the last turn is for counting instructions.
-        let scheduled = entries.iter().skip(1).step_by(2).chain(&shared);
+        let scheduled = entries
+            .iter()
+            .skip(1)
+            .step_by(2)
+            .chain([&follower])
+            .chain(&shared);
         let first_runs = turns::take(scheduled.map(Entry::in_turns).collect(), count + 1);
-        prepared.push((store, entries, shared, first_runs));
+        prepared.push((store, entries, follower, shared, first_runs));
     }
     wait_for_next_minute();
 
-    for (store, entries, shared, first_runs) in &prepared {
+    for (store, entries, follower, shared, first_runs) in &prepared {
         // The second start of a key finds the job done.
         let [runs, skips] = [&entries[..], &entries[1..]];
         let mut programs = Vec::new();
         for (plain, job) in runs.iter().step_by(2).zip(skips.iter().step_by(2)) {
             programs.extend([plain, job, job].map(Entry::in_turns));
         }
+        programs.push(follower.in_turns());
         programs.extend(shared.iter().map(Entry::in_turns));
         let mut times = turns::take(programs, count);
 
         let overlapping = shared.as_ref().and_then(|_| times.pop());
+        let following = times.pop().expect("the follower's times");
         add_rows(report, store, &times, first_runs);
+        report.row(
+            &format!("with --after / standard entry ({store})"),
+            Goal::Times(1.3),
+            &following.to_string(),
+            following.median() / times[1].median(),
+        );
         if let Some(time) = overlapping {
             report.note(&format!("with --shared ({store})"), &time.to_string());
         }
     }
 
-    for (store, entries, shared, _) in &prepared[..2] {
+    for (store, entries, _, shared, _) in &prepared[..2] {
         wait_for_next_minute();
         let count_of =
             |entry: &Entry<'_>| instructions::count(&entry.command(turns::WARM_UP + count));

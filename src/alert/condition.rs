@@ -147,7 +147,9 @@ impl KeyCondition {
     fn without_diagnosis(facts: Facts<'_>) -> Self {
         // A run that has been revoked is about to end without a success.
         let is_stopping = facts.rows.iter().any(|row| row.state == State::Revoked);
-        if is_stopping {
+        // A host with 0.6.0 may have reported the wait for a leader, and would do so again after a recovery.
+        let awaits_leader = facts.schedule.is_some_and(|job| job.progress.awaits_leader);
+        if is_stopping || awaits_leader {
             return Self::Undecided;
         }
         if !facts.is_held() || looks_like_undeclared_service(facts) {

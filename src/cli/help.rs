@@ -75,7 +75,7 @@ const RUN_OPTION_GROUPS: &[(&str, &str)] = &[
     ("The lock", "key ttl wait no-wait busy-exit"),
     (
         "Run on a schedule",
-        "every tries at-most-once grace prefer trigger",
+        "every after tries at-most-once grace prefer trigger",
     ),
     ("Run all the time", "service"),
     ("Run once, or in order", "once once-per at-least order"),

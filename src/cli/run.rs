@@ -9,10 +9,11 @@ use clap::{Args, Command, ValueEnum};
 
 use super::RerunArgs;
 use super::every::parse_every;
-use super::values::{parse_exit_status, parse_slots, parse_up_to_a_year};
+use super::values::{parse_exit_status, parse_key, parse_slots, parse_up_to_a_year};
 use super::{LockArgs, StoreArgs, StrayWord};
 use crate::durations::{duration, positive_duration};
-use crate::lock::Ttl;
+use crate::lock::{Key, Ttl};
+use crate::records::can_store_leaders;
 use crate::schedule::{Every, RerunOptions};
 
 /// The options that are accepted without `--every`, and then do nothing.
@@ -123,6 +124,9 @@ pub(crate) struct RunOptions {
     /// With --every and crontab fields, never start the job a second time for one due time, even after a crash
     #[arg(long, help_heading = "Lock")]
     pub at_most_once: bool,
+    /// With --every and crontab fields, start only once the job KEY has succeeded, and on the same host; can be repeated
+    #[arg(long, value_name = "KEY", value_parser = parse_key, help_heading = "Lock")]
+    pub after: Vec<Key>,
     /// With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER
     ///
     /// By default, the job's hosts go in the order of their names. An empty list turns that off.
@@ -215,6 +219,11 @@ impl RunOptions {
         }
 
         let has_calendar = matches!(self.every, Some(Every::Calendar(_)));
+        if !self.after.is_empty()
+            && let Some(why) = self.conflict_with_after(has_calendar)
+        {
+            return Some(why);
+        }
         if self.at_most_once && !has_calendar {
             return Some(
                 "--at-most-once needs --every with crontab fields, such as '0 2 * * *'; this also \
@@ -231,6 +240,20 @@ impl RunOptions {
         }
 
         None
+    }
+
+    fn conflict_with_after(&self, has_calendar: bool) -> Option<&'static str> {
+        Some(if !has_calendar {
+            "--after needs --every with crontab fields, such as '0 3 * * *'"
+        } else if self.shared {
+            "--after cannot be used with --shared, because such a run cannot wait for another job"
+        } else if self.after.contains(&self.lock.key) {
+            "--after names the job's own key; give it the key of the job that has to run first"
+        } else if !can_store_leaders(&self.after) {
+            "the keys of --after are limited to about 1,000 characters in all"
+        } else {
+            return None;
+        })
     }
 
     fn conflict_with_overlap(&self) -> Option<&'static str> {

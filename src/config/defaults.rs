@@ -169,13 +169,15 @@ fn sets_option(defaults: &[OptionDefault<'_>], name: &str) -> bool {
 }
 
 /// Returns the options that can have a default, by name. The others name the lock, the store
-/// or the file, or belong before the sections. `service` would turn a one-off command into a service.
+/// or the file, or belong before the sections. `service` would turn a one-off command into a service,
+/// and `after` belongs on the line, where `--declare` and `--check` see it.
 pub(super) fn configurable_options(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {
     command
         .get_arguments()
         .filter_map(|option| Some((option.get_long()?, option)))
         .filter(|(name, option)| {
-            !["help", "key", "service"].contains(name) && !cli::is_connection_option(option)
+            !["after", "help", "key", "service"].contains(name)
+                && !cli::is_connection_option(option)
         })
 }
 
@@ -437,7 +439,7 @@ mod tests {
             without.join(" "),
             "key url local config defaults-file defaults-extra-file defaults-group-suffix \
              no-defaults ssl-mode ssl-ca ssl-cert ssl-key server-public-key-path connect-timeout \
-             service help"
+             after service help"
         );
     }
 }

@@ -34,6 +34,7 @@ pub(crate) use ask::proposals::{Proposal, propose, remarks_on_proposed_lines};
 pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
 pub(crate) use check::advice::{advice_counted_by_strict, collect_advice};
 pub(crate) use check::flocks::check_shared_flocks;
+pub(crate) use check::leaders::jobs_if_any_follows;
 pub(crate) use check::mistakes::find_mistakes;
 pub(crate) use check::refusals::{check_refused_lines, is_ignored_by_cron};
 pub(crate) use check::review::{check_missing_settings, review};

@@ -45,6 +45,8 @@ pub(crate) struct KeyedEntry {
     pub times: Option<Calendar>,
     pub is_at_most_once: bool,
     pub is_shared: bool,
+    /// The keys of `--after`, as far as they are known before the line runs.
+    pub after: Vec<Key>,
     pub has_note: bool,
     /// Whether a further `--report` would reach dblock's caller.
     pub can_report: bool,
@@ -152,6 +154,7 @@ impl KeyedEntry {
             times: every.and_then(|text| parse_calendar(text).or(parse_calendar(&job.fields))),
             is_at_most_once: locked.option("at-most-once").is_some(),
             is_shared: locked.option("shared").is_some(),
+            after: locked.leaders().unwrap_or_default(),
             has_note: locked.option("note").is_some(),
             can_report: locked.option("report").is_none() && !is_out_of_reach,
             has_unknown_launcher,

@@ -11,7 +11,7 @@ use crate::output::Suggester;
 use crate::output::sentences::user_at_host;
 use crate::output::text::format_time_with_zone;
 use crate::records::{Job, Resolution, Service};
-use crate::schedule::{is_too_long, is_usual_duration};
+use crate::schedule::{Leaders, is_too_long, is_usual_duration};
 use crate::script::redirections::file_for_errors;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -21,6 +21,7 @@ pub(crate) struct Facts<'a> {
     pub key: &'a Key,
     pub rows: &'a [Holder],
     pub schedule: Option<&'a Job>,
+    pub leaders: &'a Leaders,
     pub service: Option<&'a Service>,
     /// Empty without a history.
     pub past: &'a Past,

@@ -9,6 +9,7 @@ mod diagnosis;
 mod facts;
 mod failed_step;
 mod fleet;
+mod follower;
 mod host_problems;
 mod kind;
 pub(crate) mod maintenance;

@@ -11,6 +11,7 @@ use super::rules::diagnose;
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
 use crate::records::{Job, Ledger, Mark, Service};
+use crate::schedule::Leaders;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The state of some locks at one moment.
@@ -20,6 +21,8 @@ pub(crate) struct Overview {
     pub rows: Vec<Holder>,
     /// The schedules, sorted by key.
     pub schedules: Vec<Job>,
+    /// The jobs that those follow, even if they are not selected.
+    pub leaders: Leaders,
     pub services: BTreeMap<Key, Service>,
     /// Keys that the user named, but that have no row, no schedule and no service.
     pub free: Vec<Key>,
@@ -107,12 +110,19 @@ impl Overview {
             key,
             rows: self.rows_of(key),
             schedule: self.schedule_of(key),
+            leaders: &self.leaders,
             service: self.services.get(key),
             past: self.pasts.get(key).unwrap_or(Past::NONE),
             waiters: self.waiters.get(key).map_or(&[], Vec::as_slice),
             deadlock: self.deadlocks.get(key),
             suggester: self.suggester,
             now: self.now,
+        }
+    }
+
+    pub(crate) fn note_waits_for_leaders(&mut self) {
+        for job in &mut self.schedules {
+            job.progress.awaits_leader = self.leaders.excuse_delay_of(job);
         }
     }
 
@@ -124,8 +134,10 @@ impl Overview {
             let longest = self.pasts.get(key).and_then(|past| past.longest);
             let holders = self.rows_of(key);
             state.reassess_run_duration(longest, holders);
+            self.leaders.update_progress(state);
         }
         self.schedules = schedules;
+        self.note_waits_for_leaders();
 
         let mut diagnoses = BTreeMap::new();
         for key in self.keys().into_iter().filter(|key| !key.is_for_trial()) {
@@ -165,6 +177,7 @@ impl Overview {
             self.outputs.remove(key);
             self.diagnoses.remove(key);
         }
+        self.leaders.replace_with(newer.leaders);
         self.services.extend(newer.services);
         self.waiters.extend(newer.waiters);
         self.deadlocks.extend(newer.deadlocks);

@@ -78,7 +78,7 @@ fn advice_before_first_run(facts: Facts<'_>) -> Option<String> {
 }
 
 /// Returns the warning that a rerun ignores the job's `--wait`. An alert may be read hours after it was sent.
-fn warning_of_deadline(facts: Facts<'_>) -> Option<String> {
+pub(super) fn warning_of_deadline(facts: Facts<'_>) -> Option<String> {
     let deadline = facts.format_time(facts.schedule?.start_deadline()?);
     Some(if is_past_deadline(facts) {
         format!("this overrides the --wait deadline of {deadline}")

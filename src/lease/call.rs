@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, State, Ttl, Waiter};
 use crate::records::{Condition, Job, Mark, MarkCheck, change_job};
-use crate::schedule::{CheckIn, CheckedIn, ScheduledStart, Sighting, Stage};
+use crate::schedule::{CheckIn, CheckedIn, Leaders, ScheduledStart, Sighting, Stage};
 use crate::store::check_out;
 use crate::store::queue::QueueStep;
 use crate::store::{
@@ -136,7 +136,7 @@ impl Call {
                 Reply::UnreportedRun(find_unreported_run(store, &key, &start))
             }
             Self::Wait(waiter, limit) => Reply::Queued(store.wait(&waiter, limit)),
-            Self::CheckIn(call) => Reply::CheckedIn(check_in(store, &call)),
+            Self::CheckIn(call) => Reply::CheckedIn(check_in(store, *call)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
             Self::Peek(grant, deadline) => Reply::Peeked {
@@ -211,6 +211,16 @@ fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<Job>>>
     Ok(store.declarations(Some(key))?.schedules.pop().map(Box::new))
 }
 
+/// Reads what the start of a job with this `--after` has to know.
+pub(crate) fn read_leaders(store: &mut dyn Backend, after: &[Key]) -> Result<Leaders> {
+    let read_job = |key: &Key| read_schedule(store, key).map(|job| job.map(|job| *job));
+    let mut leaders = Leaders::read(after.iter().cloned(), read_job)?;
+    for key in after {
+        leaders.add_rows(key, store.holders(Some(key))?);
+    }
+    Ok(leaders)
+}
+
 /// Returns the time left on the lease of a run whose end is not recorded. Fails if that run's host
 /// could not record it now either.
 fn find_unreported_run(
@@ -241,8 +251,9 @@ fn is_lease_intact(store: &mut dyn Backend, grant: &Grant, deadline: Tick) -> bo
 
 /// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could
 /// start the job again after a failover.
-fn check_in(store: &mut dyn Backend, call: &CheckIn) -> Result<Box<CheckedIn>> {
-    let answer = store.check_in(call)?;
+fn check_in(store: &mut dyn Backend, mut call: CheckIn) -> Result<Box<CheckedIn>> {
+    call.start.admission.leaders = read_leaders(store, &call.start.policy.after)?;
+    let answer = store.check_in(&call)?;
 
     let has_lease = matches!(call.stage, Stage::Granted(_));
     if has_lease && answer.skip_reason.is_none() {

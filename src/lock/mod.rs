@@ -33,10 +33,10 @@ pub(crate) use row::{Now, Row, millis};
 pub(crate) use slots::schedule_slots;
 #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
 pub(crate) use slots::write_order;
-pub(crate) use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
-    COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LATE_RUNS_SLOT, LEDGER_SLOTS, MOVES_SLOT, ONCE_SLOT,
-    ORDER_SLOT, ORIGINS_SLOT, REPEATS_SLOT, RESOLUTION_SLOT, ROSTER_SLOT, SERVICE_SLOT,
+    AFTER_SLOT, COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LATE_RUNS_SLOT, LEDGER_SLOTS, MOVES_SLOT,
+    ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT, REPEATS_SLOT, RESOLUTION_SLOT, ROSTER_SLOT, SERVICE_SLOT,
     SHARED_SLOT_COUNT, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot, retired_slots,
 };
+pub(crate) use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use time_limit::TimeLimit;

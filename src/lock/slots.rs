@@ -40,6 +40,9 @@ pub(crate) const MOVES_SLOT: u16 = SHARED_SLOTS.start - 8;
 /// The slot of the real last success of a job whose runs may overlap.
 pub(crate) const LATE_RUNS_SLOT: u16 = SHARED_SLOTS.start - 9;
 
+/// The slot of the keys that a job's `--after` names.
+pub(crate) const AFTER_SLOT: u16 = SHARED_SLOTS.start - 10;
+
 /// The slots of the pages of a ledger, under the key of a recipient of alerts.
 pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..SERVICE_SLOT;
 
@@ -64,7 +67,7 @@ struct RecordSlot {
 /// hands its gaps over to the journal. The late runs come first, so that no reader finds a run that is
 /// still going in the schedule without them.
 #[rustfmt::skip]
-const RECORDS: [RecordSlot; 13] = [
+const RECORDS: [RecordSlot; 14] = [
     RecordSlot { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
     RecordSlot { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
     RecordSlot { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
@@ -78,6 +81,7 @@ const RECORDS: [RecordSlot; 13] = [
     RecordSlot { slot: ROSTER_SLOT,     of_schedule: true,  retired: true,  write: 11 },
     RecordSlot { slot: MOVES_SLOT,      of_schedule: true,  retired: true,  write: 12 },
     RecordSlot { slot: LATE_RUNS_SLOT,  of_schedule: true,  retired: true,  write: 0 },
+    RecordSlot { slot: AFTER_SLOT,      of_schedule: true,  retired: true,  write: 13 },
 ];
 
 #[cfg(any(feature = "net", feature = "sqlite"))]

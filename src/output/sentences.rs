@@ -92,6 +92,10 @@ pub(crate) fn explain_skip(
             );
             explain_not_run(key, start, why)
         }
+        SkipReason::HeldBack(why) => {
+            let status = command_for_key("status", key);
+            explain_not_run(key, start, problem!("{why}", "see '{status}'"))
+        }
         SkipReason::Retired => {
             problem!("this run was skipped because \"{key}\" was retired while it was waiting")
         }

@@ -192,7 +192,7 @@ generate_fields! {
     Gaps { last, earlier }
     HangReport { token, reporter, started }
     JobIdentity { id, shown_id, command, host, schema }
-    JobOptions { at_most_once, has_try_limit, wait, preferred_host }
+    JobOptions { at_most_once, has_try_limit, wait, preferred_host, after }
     LastResult { token, due, done, failures, attended, took, failed_at, on, exit, began }
     LateRuns { due, is_unfinished, success, succeeded, awaited }
     LongRun { took, ended }
@@ -260,6 +260,12 @@ impl Generate for String {
 impl Generate for StartId {
     fn generate(rng: &mut Rng) -> Self {
         Self::new(generate(rng), rng.bool())
+    }
+}
+
+impl Generate for Key {
+    fn generate(rng: &mut Rng) -> Self {
+        Self::from_store(format!("k{}", String::generate(rng)))
     }
 }
 

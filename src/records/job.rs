@@ -60,6 +60,8 @@ pub(crate) struct JobOptions {
     pub wait: Option<Duration>,
     /// The first name in the `--prefer` of the scheduler's last run. It is empty if the list was.
     pub preferred_host: Option<String>,
+    /// The `--after` of the scheduler's last invocation, or of a later declaration.
+    pub after: Vec<Key>,
 }
 
 /// When the job was last done, by a success or by `dblock resolve`.
@@ -114,6 +116,8 @@ pub(crate) struct RunProgress {
     pub has_run_too_long: bool,
     /// The longest recent success in the history, once that has been read.
     pub longest_in_history: Option<Duration>,
+    /// Whether the hosts wait for a job that this one follows, and that is on its way.
+    pub awaits_leader: bool,
 }
 
 impl Job {

@@ -31,6 +31,7 @@ pub(crate) mod variants;
 
 pub(crate) use calendar::Calendar;
 pub(crate) use due_times::{COMMAND_IDS_MAX, CommandDifference, DueRecord, WrongClock};
+pub(crate) use format::after::can_store_leaders;
 pub(crate) use format::codec::keep_last;
 pub(crate) use format::conversion::Conversion;
 pub(crate) use format::job::{change_job, retire};

@@ -26,6 +26,7 @@ fn declare_line(
         names_zone: false,
         grace: None,
         latest_start: None,
+        after: None,
         command: None,
         at_most_once,
     };

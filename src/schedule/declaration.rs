@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::decision::due::{Every, ScheduledStart};
 use super::identity;
-use crate::lock::Holder;
+use crate::lock::{Holder, Key};
 use crate::records::{Calendar, Declaration, Job, OverdueEdit};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -43,6 +43,8 @@ pub(crate) struct DeclaredJob {
     pub command: Option<u32>,
     /// Whether the entry has `--at-most-once`, on its line or from the settings.
     pub at_most_once: bool,
+    /// The values of `--after`, unless only the shell can tell what they will be.
+    pub after: Option<Vec<Key>>,
 }
 
 /// What a person has to know after declaring a job that has `--at-most-once`.
@@ -282,6 +284,9 @@ impl Job {
         self.times.grace = entry.grace;
         self.options.wait = entry.latest_start;
         self.options.at_most_once |= entry.at_most_once && entry.has_calendar();
+        if let Some(after) = &entry.after {
+            self.options.after.clone_from(after);
+        }
     }
 
     fn is_declared_only_by(&self, declarer: &Declarer) -> bool {
@@ -322,6 +327,7 @@ mod tests {
             names_zone: false,
             grace: None,
             latest_start: None,
+            after: None,
             command: None,
             at_most_once: false,
         }

@@ -49,6 +49,7 @@ impl Job {
             names_zone: false,
             grace,
             latest_start: None,
+            after: None,
             at_most_once: false,
         };
         let declarer = Declarer::new("", "root", "web-1".into());

@@ -48,6 +48,7 @@ impl Invoices {
             names_zone: false,
             grace: None,
             latest_start: None,
+            after: None,
             command: None,
             at_most_once: false,
         };
@@ -276,6 +277,7 @@ fn an_old_daily_line_costs_an_hourly_job_at_most_one_run() {
         names_zone: false,
         grace: None,
         latest_start: None,
+        after: None,
         command: None,
         at_most_once: false,
     };

@@ -122,6 +122,7 @@ mod output {
     mod text;
 }
 mod commands {
+    mod after;
     mod alert;
     mod alert_channels;
     mod alert_without_writes;

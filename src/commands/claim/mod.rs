@@ -25,7 +25,7 @@ use crate::lock::{Cause, Claimant, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl
 use crate::output::{self, Console, sentences};
 use crate::problem::Advice;
 use crate::records::Condition;
-use crate::schedule::ScheduledStart;
+use crate::schedule::{ScheduledStart, SkipReason};
 use crate::store::{Limits, Reliance, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::{Relay, Sig};
@@ -252,7 +252,10 @@ impl Claim {
         start: Option<&ScheduledStart>,
         send: impl FnOnce(Call),
     ) -> Option<Call> {
+        let note_host = || Call::note_host(&self.key, start, rerun::finds_own_entry);
         send(Call::Skip(match refusal {
+            // A skip would say that the key was busy.
+            Refusal::Skipped(SkipReason::HeldBack(_), _) => return note_host(),
             Refusal::Skipped(reason, rows) if reason.is_final() => Skip {
                 cause: Cause::Done,
                 ..Skip::of(&self.key, rows)
@@ -265,7 +268,7 @@ impl Claim {
             | Refusal::Interrupted(_)
             | Refusal::ThreadDied => return None,
         }));
-        Call::note_host(&self.key, start, rerun::finds_own_entry)
+        note_host()
     }
 }
 
@@ -311,6 +314,8 @@ impl WaitingCommand<'_, '_> {
 
     /// Says what the command is waiting for, if that is known, and sets the next reminder.
     fn explain_wait(&mut self, machine: &Acquisition, error: Option<&StoreError>, now: Tick) {
+        let start = machine.scheduled_start();
+        let held_back = start.and_then(|start| start.admission.held_back.as_ref());
         let line = match error {
             Some(error) if self.is_scheduled => format!("{error}; waiting for the store"),
             Some(error) => {
@@ -318,10 +323,13 @@ impl WaitingCommand<'_, '_> {
                 format!("{problem}; waiting for the store")
             }
             None if !machine.holders().is_empty() => self.busy_line(machine, now),
-            None => {
-                self.remind_at = None;
-                return;
-            }
+            None => match held_back {
+                Some(why) => format!("\"{}\" is waiting: {why}", self.key),
+                None => {
+                    self.remind_at = None;
+                    return;
+                }
+            },
         };
 
         let is_reminder = self.remind_at.replace(now + REMINDER_INTERVAL).is_some();

@@ -262,7 +262,9 @@ impl Refused {
             | SkipReason::Retired => (RefusalKind::Served, Exit::SUCCESS),
             SkipReason::BeforeDeclaration => (RefusalKind::Dropped, Exit::SUCCESS),
             SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
-            SkipReason::TooLate | SkipReason::OutsidePeriod => (RefusalKind::Busy, busy.exit),
+            SkipReason::TooLate | SkipReason::OutsidePeriod | SkipReason::HeldBack(_) => {
+                (RefusalKind::Busy, busy.exit)
+            }
             SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
                 let was_interrupted = start.admission.reports_interruption;
                 if was_interrupted {

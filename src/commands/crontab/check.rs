@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Error;
 
 use super::input::{Input, advice_to_pass_crontab_file};
+use super::leaders::find_missing_leaders;
 use super::machine::Machine;
 use crate::cli::CrontabArgs;
 use crate::crontab::{self, Advice, LineNote};
@@ -24,6 +25,9 @@ pub(super) fn check(
         Ok(table) => {
             problems = crontab::find_mistakes(&table, &machine);
             warnings = crontab::review(&table, &machine);
+            let missing_leaders = find_missing_leaders(&table, &machine);
+            problems.extend(missing_leaders.mistakes);
+            advice.extend(missing_leaders.doubts);
             advice.extend(
                 crontab::collect_advice(&table, &machine)
                     .iter()

@@ -290,6 +290,14 @@ impl Dialogue {
         );
     }
 
+    /// dblock cannot tell from their lines which jobs depend on each other.
+    pub(super) fn explain_that_jobs_may_part(self) {
+        self.say(
+            "after a failover, these jobs may run on different hosts. If one needs a file from \
+             another, add --after with that job's key",
+        );
+    }
+
     /// Fails unless the user wants the crontab to be replaced.
     pub(super) fn confirm(self, unlocks_a_job: bool) -> Result<(), Error> {
         if !self.asks || self.wants_to_install("Install the new crontab?", unlocks_a_job)? {

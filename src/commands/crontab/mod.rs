@@ -20,6 +20,7 @@ pub(super) mod input;
 mod inspection;
 mod install;
 mod installer;
+mod leaders;
 pub(super) mod machine;
 mod options;
 mod plain_jobs;

@@ -21,7 +21,7 @@ pub(super) fn ask_about_all_at_once(
     };
 
     dialogue.blank_line();
-    dialogue.say("nothing in these lines suggests that the jobs depend on this host");
+    dialogue.say("dblock proposes to run each of these jobs on one host");
     for proposal in &plain {
         let label = format!("line {}: ", proposal.line);
         output::print_list_item(&label, &masking::without_passwords(&proposal.text));

@@ -12,6 +12,8 @@ use crate::health::{Deadlock, Overview};
 use crate::lock::{Grant, Key};
 use crate::masking::shown_output;
 use crate::output::Suggester;
+use crate::records::Job;
+use crate::schedule::Leaders;
 use crate::store::Declarations;
 use crate::system::clock;
 
@@ -117,16 +119,53 @@ fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview
         mut schedules,
         mut services,
     } = session.ask(|store| store.declarations(filter.only_key()))?;
+    let leaders = read_leaders(session, filter, &schedules)?;
     schedules.retain(|schedule| filter.shows_key(&schedule.key));
     services.retain(|service| filter.shows_key(&service.key));
 
-    Ok(Overview {
+    let mut overview = Overview {
         services: services
             .into_iter()
             .map(|service| (service.key.clone(), service))
             .collect(),
         ..Overview::from_lock_table(rows, schedules)
+    };
+    add_leaders(session, leaders, &mut overview)?;
+    Ok(overview)
+}
+
+/// Returns the jobs that the selected ones follow. `jobs` are all in the store, unless the filter has a single key.
+fn read_leaders(session: &mut Session, filter: &RowFilter, jobs: &[Job]) -> Result<Leaders, Error> {
+    let followers = jobs.iter().filter(|job| filter.shows_key(&job.key));
+    let keys = followers.flat_map(|job| job.options.after.iter().cloned());
+
+    let by_key: HashMap<_, _> = jobs.iter().map(|job| (&job.key, job)).collect();
+    Leaders::read(keys, |key| match by_key.get(key) {
+        Some(&job) => Ok(Some(job.clone())),
+        None if filter.only_key().is_none() => Ok(None),
+        None => Ok(session.ask(|store| store.schedules(Some(key)))?.pop()),
     })
+}
+
+fn add_leaders(
+    session: &mut Session,
+    mut leaders: Leaders,
+    overview: &mut Overview,
+) -> Result<(), Error> {
+    let (selected, others): (Vec<_>, Vec<_>) = leaders
+        .keys()
+        .cloned()
+        .partition(|key| overview.schedule_of(key).is_some());
+    for key in selected {
+        leaders.add_rows(&key, overview.rows_of(&key).to_vec());
+    }
+    for (key, rows) in session.rows_by_key(&others)? {
+        leaders.add_rows(&key, rows);
+    }
+
+    overview.leaders = leaders;
+    overview.note_waits_for_leaders();
+    Ok(())
 }
 
 /// Adds the waiters, the earlier runs and the skips.

@@ -14,6 +14,7 @@ use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::KeyedEntry;
 use crate::exit::{Exit, Status};
+use crate::lease::call::read_leaders;
 use crate::lock::Key;
 use crate::output::{self, Console};
 use crate::records::{Job, StartId};
@@ -80,6 +81,7 @@ impl Forecast {
         let policy = RunPolicy {
             at_most_once: entry.is_at_most_once
                 || config::turns_on(session.sources.file()?, key, "at-most-once")?,
+            after: entry.after.clone(),
             ..RunPolicy::default()
         };
         let declared = session.ask(|store| store.declarations(Some(key)))?;
@@ -99,15 +101,20 @@ impl Forecast {
         let mut start = start_now(entry.every.clone().unwrap_or_else(|| job.every()), policy);
         start.trigger = Trigger::Rerun(options);
         start.identity.id = StartId::new(start.started.unix_millis(), entry.is_shared);
+        start.identity.host = config::claimant(&[], None).host;
+        start.admission.leaders = session.ask(|store| read_leaders(store, &entry.after))?;
+
         let rows = session.rows(key)?;
         if let Some((start, reason)) = job.forecast_rerun(start, &rows) {
+            // A rerun doesn't wait for a leader.
+            let is_final = reason.is_final() || matches!(reason, SkipReason::HeldBack(_));
             forecast.obstacle = Some(Obstacle {
                 explanation: output::explain_skip(key, &start, &reason, &rows).to_string(),
                 is_done: matches!(
                     reason,
                     SkipReason::Done { .. } | SkipReason::Resolved { .. }
                 ),
-                is_final: reason.is_final() && entry.every.is_some(),
+                is_final: is_final && entry.every.is_some(),
             });
         }
         Ok(forecast)

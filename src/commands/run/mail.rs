@@ -20,6 +20,8 @@ pub(super) struct RunMail {
     store: DailyMail,
     /// The program of a scheduled job cannot be started.
     program: DailyMail,
+    /// `--after` keeps the job from running.
+    leader: DailyMail,
     /// A service sends itself into the background.
     pub(super) daemon: DailyMail,
     /// The last due time that this host has skipped because the job was declared later.
@@ -31,6 +33,7 @@ impl RunMail {
         Self {
             store: DailyMail::for_key("dblock-outage", key, store, host),
             program: DailyMail::for_key("dblock-not-started", key, store, host),
+            leader: DailyMail::for_key("dblock-after", key, store, host),
             daemon: DailyMail::for_key("dblock-daemon", key, store, host),
             skipped_due_time: StateFile::new(
                 "dblock-declared",
@@ -59,8 +62,15 @@ impl RunMail {
                 self.store.reset();
                 self.role_for_skipped_due_time(start)
             }
+            (Refusal::Skipped(SkipReason::HeldBack(_), _), Some(start)) => {
+                self.store.reset();
+                self.leader.claim_mail_role(start.started, start.period())
+            }
             _ => {
                 self.store.reset();
+                if start.is_some_and(ScheduledStart::is_follower) {
+                    self.leader.reset();
+                }
                 None
             }
         }
@@ -89,6 +99,9 @@ impl RunMail {
         }
 
         let start = start?;
+        if start.is_follower() {
+            self.leader.reset();
+        }
         if start.is_for_at_most_once_job() {
             self.skipped_due_time.remove();
         }

@@ -377,6 +377,7 @@ fn policy_from(args: &RunOptions) -> RunPolicy {
     RunPolicy {
         tries: tries_from(args),
         grace: args.grace,
+        after: args.after.clone(),
         at_most_once: args.at_most_once,
         latest_start: args.lock.wait.flatten(),
         host_order: HostOrder::from_list(args.prefer.as_deref()),
@@ -415,6 +416,7 @@ fn options_needing_own_lease(args: &RunOptions) -> Vec<&'static str> {
         once: _,
         order: _,
         every: _,
+        after: _,
         tries: _,
         grace: _,
         trigger: _,
@@ -460,6 +462,7 @@ fn rerun_options(args: &RunOptions, ttl: Ttl) -> Vec<String> {
         timeout,
         kill_after,
         at_most_once,
+        after,
         keep_output,
         pass_credentials,
         kill_mode,
@@ -515,6 +518,8 @@ fn rerun_options(args: &RunOptions, ttl: Ttl) -> Vec<String> {
             words.extend([option.to_owned(), output::format_duration_option(*duration)]);
         }
     }
+
+    words.extend(after.iter().map(|key| format!("--after={key}")));
 
     let flags = [
         ("--at-most-once", *at_most_once),

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::calls::{has_process_substitution, mistake_in_call};
 use super::dated_jobs::check_starts_before_date_tests;
+use super::leaders::check_cycles;
 use crate::crontab::host::{CronHost, StoreSetting, path_of_job};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::position_of_dblock;
@@ -40,6 +41,7 @@ pub(crate) fn find_mistakes(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineN
             }
             problems.extend(check_starts_before_date_tests(&jobs));
             problems.extend(check_shared_keys(&jobs));
+            problems.extend(check_cycles(table));
         }
         Err(problem) => problems.push(problem),
     }

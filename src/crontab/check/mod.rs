@@ -2,6 +2,7 @@
 //!
 //! | file | contents |
 //! |---|---|
+//! | `leaders.rs` | jobs that follow each other in a cycle |
 //! | `mistakes.rs` | what makes `--check` fail |
 //! | `review.rs` | what it only mentions, unless it has `--strict` |
 //! | `advice.rs` | what it only mentions even then, and the two exceptions |
@@ -21,6 +22,7 @@ mod comments;
 mod dated_jobs;
 pub(super) mod flocks;
 pub(super) mod host_checks;
+pub(super) mod leaders;
 pub(super) mod mistakes;
 mod passwords;
 mod preferences;

@@ -11,6 +11,7 @@ use super::tested_days::TestedDays;
 use super::times::Times;
 use crate::cli;
 use crate::crontab::note::LineNote;
+use crate::lock::Key;
 use crate::schedule::Every;
 use crate::script::redirections::is_harmless_on_every_host;
 use crate::script::roles::is_preparation;
@@ -95,6 +96,20 @@ impl<'a> LockedCommand<'a> {
 
     pub(in crate::crontab) fn value(&self, name: &str) -> Option<&str> {
         self.option(name)?.value.as_deref()
+    }
+
+    /// Returns the keys of its `--after`, or `None` if only the shell can tell what one of them is.
+    pub(in crate::crontab) fn leaders(&self) -> Option<Vec<Key>> {
+        let options = self.options.iter().filter(|it| it.name == "after");
+        options
+            .map(|option| {
+                let key = option
+                    .value
+                    .as_ref()
+                    .filter(|it| !it.contains(['$', '`']))?;
+                Key::new(key).ok()
+            })
+            .collect()
     }
 
     /// Returns the shortest time between two due times of its `--every`.

@@ -146,6 +146,8 @@ pub(crate) struct ExpectedJob<'a> {
     pub tz: Option<String>,
     /// Whether one of its lines has `--at-most-once`.
     pub at_most_once: bool,
+    /// The keys of the `--after` on its first line, unless the shell expands one of them.
+    pub after: Option<Vec<Key>>,
     pub keeps_output: bool,
     /// Whether its command sends both streams elsewhere, so that dblock sees no output.
     pub redirects_output: bool,
@@ -159,6 +161,13 @@ pub(crate) struct ExpectedJob<'a> {
     /// Whether a comment names its key.
     pub is_named: bool,
     pub launch: Option<Launch<'a>>,
+}
+
+impl ExpectedJob<'_> {
+    /// Returns the keys of its `--after`, as far as they are known.
+    pub(crate) fn leaders(&self) -> &[Key] {
+        self.after.as_deref().unwrap_or_default()
+    }
 }
 
 /// Returns the scheduled jobs of a crontab.
@@ -256,6 +265,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         at_most_once: lines
             .iter()
             .any(|line| line.locked.option("at-most-once").is_some()),
+        after: locked.leaders(),
         keeps_output: locked.option("keep-output").is_some(),
         redirects_output: file_for_errors(&job.command[span_of(locked.command)]).is_some(),
         only_starts_others: locked.value("leftovers") == Some("leave")

@@ -130,6 +130,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     names_zone: false,
                     grace: None,
                     latest_start: None,
+                    after: None,
                     at_most_once: false,
                 };
                 let crontab = Declarer::new("", "deploy", "web-2".into());

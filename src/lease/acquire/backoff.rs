@@ -54,6 +54,11 @@ pub(super) fn standby_poll_interval(
     (waited.max(left) * 2).clamp(STANDBY_POLL_BOUNDS.0, STANDBY_POLL_BOUNDS.1)
 }
 
+/// Returns the pause of a job with `--after`. No host is in the queue, so it must not look too late.
+pub(super) fn follower_poll_interval(waited: Duration) -> Duration {
+    (waited / 4).clamp(STANDBY_POLL_BOUNDS.0, STANDBY_POLL_BOUNDS.1)
+}
+
 /// Returns the pause after `times` consecutive failures.
 pub(super) fn retry_delay(times: u32, wait_limit: WaitLimit) -> Duration {
     // A caller with time to wait need not add to the load of a struggling server.

@@ -133,6 +133,9 @@ impl Acquisition {
                 self.clean_up_and_end(Refusal::Skipped(skip_reason, holders), now)
             }
             (None, _) if polls && !self.is_wait_over(now) => self.stand_by(&job, holders, now),
+            (None, Some(skip_reason)) if start.admission.held_back.is_some() => {
+                self.clean_up_and_end(Refusal::Skipped(skip_reason, holders), now)
+            }
             (None | Some(Pending::Attempt(_)), _) => {
                 self.check_ins.allow_attempts();
                 // These successes are for earlier due times, and so no obstacle.
@@ -144,6 +147,12 @@ impl Acquisition {
                     return self.read_rows(now);
                 }
                 self.check_in_or_acquire(now)
+            }
+            // A leader has begun another run since the last check-in.
+            (Some(Pending::Grant(grant, _)), _) if polls && !self.is_wait_over(now) => {
+                self.check_ins.begin_polling();
+                self.stray_rows.remove_own(&grant.owner);
+                self.withdraw_grant(grant, Vec::new())
             }
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
                 // Only an overlapping run can be in the way of a start that has its own lease.
@@ -195,11 +204,19 @@ impl Acquisition {
         self.handle_rows(rows, self.queue.leaves_free_slot_to_others(), now)
     }
 
-    /// Pauses outside the queue, which has enough hosts to take over.
+    /// Pauses outside the queue: it has enough hosts to take over, or the job follows another.
     fn stand_by(&mut self, job: &Job, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let pause = backoff::standby_poll_interval(now - self.started, age, job.last_duration());
+        let waited = now - self.started;
+        let pause = if self
+            .scheduled_start()
+            .is_some_and(ScheduledStart::is_follower)
+        {
+            backoff::follower_poll_interval(waited)
+        } else {
+            backoff::standby_poll_interval(waited, age, job.last_duration())
+        };
         let until = now + self.rng.jitter(pause);
 
         self.check_ins.begin_polling();

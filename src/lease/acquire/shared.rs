@@ -17,6 +17,11 @@ const INTENT_TTL: Duration = Duration::from_secs(10);
 impl Acquisition {
     /// Goes on after a grant was withdrawn because of `rows`.
     pub(super) fn on_grant_withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+        // The check-in has turned a job with `--after` away, and no row shows why.
+        if self.aborted.is_none() && self.check_ins.stage_before_attempt().is_some() {
+            return self.check_in_or_acquire_at_once(now);
+        }
+
         // No row explains a collision with the other side's `lock=row` or `lock=session`.
         if rows.is_empty() {
             self.retries.note_collision();

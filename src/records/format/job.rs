@@ -1,5 +1,6 @@
 //! Reads a [`Job`] from the rows of its key, and writes what a rule has changed.
 
+use super::after::After;
 use super::codec::{JobRecord, Record};
 use super::journal::Journal;
 use super::repeats::Repeats;
@@ -70,6 +71,7 @@ impl Job {
         schedule_row::fill(&mut job, schedule, rows);
         Journal::read(rows).fill(&mut job);
         job.times.moves = JobRecord::read(rows);
+        job.options.after = After::read(rows).into_keys();
         job.coverage = JobRecord::read(rows);
         job.late_runs = JobRecord::read(rows);
         job.evidence.origins = JobRecord::read(rows);
@@ -89,6 +91,7 @@ impl Job {
         if let Some(resolution) = self.done.resolution {
             resolution.write(rows, now);
         }
+        After::from_keys(&self.options.after).write(rows, now);
         self.coverage.write(rows, now);
         self.late_runs.write(rows, now);
         self.evidence.origins.write(rows, now);

@@ -13,6 +13,7 @@
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own. The numbers
 //! of the slots are in `lock/slots.rs`, because the locking rules and the SQL have to leave them alone.
 
+pub(super) mod after;
 pub(super) mod codec;
 pub(super) mod conversion;
 pub(super) mod job;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
 use crate::records::coverage::{Coverage, LongRun, Maintenance, Overrun, ReplacedLine};
+use crate::records::format::after::After;
 use crate::records::format::codec::{self, JobRecord};
 use crate::records::format::journal::Journal;
 use crate::records::format::repeats::Repeats;
@@ -734,6 +735,13 @@ fn moves_of_a_job() {
     };
     let json = r#"{"declared":[1505276350],"replaced":[[4026929240,7]],"updated":9}"#;
     assert_record(59992, json, &moves);
+}
+
+#[test]
+fn keys_of_the_jobs_that_a_job_follows() {
+    let keys = ["dump", "files"].map(|key| Key::from_store(key.into()));
+    let json = r#"{"keys":["dump","files"]}"#;
+    assert_record(59990, json, &After::from_keys(&keys));
 }
 
 #[test]

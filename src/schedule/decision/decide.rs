@@ -93,6 +93,7 @@ pub(in crate::schedule) fn decide(job: &Job, call: &CheckIn, holders: &[Holder])
         .invoked_at
         .get_or_insert(job.now - call.waited);
     job.note_last_retirement(&mut start, call.waited);
+    start.admission.held_back = start.why_held_back(&job.key);
 
     // Does the job still have to run? Once the invocation has the lock, no holder can be in its
     // way.
@@ -119,8 +120,14 @@ pub(in crate::schedule) fn decide(job: &Job, call: &CheckIn, holders: &[Holder])
     let lets_others_go_first = may_be_needed
         && call.is_first()
         && !call.start.delay_after_first_answer(call.waited).is_zero();
-    let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
+    let has_queue_place =
+        places_taken < QUEUE_PLACES && !lets_others_go_first && !start.is_follower();
     let polls = match call.stage {
+        // The leader may yet run on any host, so all of them stand by until the follower is done.
+        _ if start.is_follower() => {
+            let has_to_wait = start.admission.held_back.is_some() || is_key_taken(in_the_way);
+            may_be_needed && has_to_wait && !start.trigger.is_certainly_manual()
+        }
         Stage::Arriving => may_be_needed && !has_queue_place && !start.trigger.is_manual(),
         Stage::Polling => may_be_needed && is_key_taken(&start.without_overlapping_runs(holders)),
         Stage::Refused | Stage::Granted(_) => false,

@@ -16,6 +16,7 @@
 //! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
 //! | `interval.rs` | how long a success counts for a job with an interval |
 //! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
+//! | `after.rs`, `leaders.rs` | whether the jobs that `--after` names let it start on this host; what is read of them |
 //! | `overlap.rs` | what differs for runs with `--shared`, which may overlap |
 //! | `shared_runs.rs` | whether a run at the times from before or after a move counts for it |
 //! | `retirement.rs` | whether the job was retired after the invocation began |
@@ -29,12 +30,14 @@
 //! | `ttl.rs` | how long its lease is by default |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
 
+pub(super) mod after;
 pub(super) mod clock;
 pub(super) mod decide;
 pub(super) mod due;
 mod due_records;
 mod interval;
 mod job;
+pub(super) mod leaders;
 mod other_commands;
 pub(super) mod overdue;
 mod overlap;

@@ -1,6 +1,6 @@
 //! Whether an invocation has to run its job. The reasons to skip are checked in this order: a
 //! retirement, a resolution or a success for the due time, a due time from before the job's declaration, no tries
-//! left, a run in progress, an earlier run under `--at-most-once`, and the end of `--wait` or of an
+//! left, a run in progress, an earlier run under `--at-most-once`, `--after`, and the end of `--wait` or of an
 //! overlapping run's period.
 
 use std::time::Duration;
@@ -56,12 +56,14 @@ pub(crate) enum SkipReason {
     Retired,
     /// The job has `--at-most-once`, and was first declared after this due time.
     BeforeDeclaration,
+    /// With `--after`: another job has not succeeded, or has done so on another host. The clause says which.
+    HeldBack(String),
 }
 
 impl SkipReason {
     /// Returns whether the reason is final: waiting cannot change it for this due time.
     pub(crate) fn is_final(&self) -> bool {
-        !matches!(self, Self::Running | Self::Overrun)
+        !matches!(self, Self::Running | Self::Overrun | Self::HeldBack(_))
     }
 
     /// Returns whether the job has had all the runs that its line allows.
@@ -96,7 +98,8 @@ impl Job {
         }
 
         let rows = &start.without_overlapping_runs(rows);
-        self.skip_for_resolution(start, waited)
+        let reason = self
+            .skip_for_resolution(start, waited)
             .or_else(|| self.skip_for_success(start, rows, waited))
             .filter(|_| !self.may_repeat_success(start))
             .or_else(|| self.skip_for_stored_due_time(start, rows))
@@ -104,7 +107,16 @@ impl Job {
             .or_else(|| self.skip_for_later_declaration(start))
             .or_else(|| self.skip_for_exhausted_tries(start, rows))
             .or_else(|| self.skip_for_renewing_run(start, rows, waited))
-            .or_else(|| self.skip_for_run_policy(start, rows, waited))
+            .or_else(|| self.skip_for_run_policy(start, rows, waited));
+
+        // If `--wait` has run out during the wait for a leader, that leader is the cause.
+        match reason {
+            None | Some(SkipReason::TooLate) => {
+                let held_back = start.why_held_back(&self.key);
+                held_back.map(SkipReason::HeldBack).or(reason)
+            }
+            Some(_) => reason,
+        }
     }
 
     /// Returns whether this is a `dblock rerun --force` of a job that may run twice. A host may lack the

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use super::leaders::Leaders;
 use super::preference::{HostOrder, Preference};
+use crate::lock::Key;
 use crate::records::{JobIdentity, Origin, StartId};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -69,6 +71,8 @@ pub(crate) struct RunPolicy {
     pub latest_start: Option<Duration>,
     /// The value of `--grace`.
     pub grace: Option<Duration>,
+    /// The values of `--after`.
+    pub after: Vec<Key>,
     pub host_order: HostOrder,
     /// `None` unless another host goes before this one. The first check-in sets it.
     pub preference: Option<Preference>,
@@ -90,6 +94,10 @@ pub(crate) struct StartIdentity {
 pub(crate) struct Admission {
     /// Whether the invocation has already checked in once, before waiting for the preferred hosts.
     pub has_arrived: bool,
+    /// The jobs that `--after` leads to, as read just before the last check-in.
+    pub leaders: Leaders,
+    /// Whether they have kept this invocation from running the job at that check-in, and why.
+    pub held_back: Option<String>,
     /// How many milliseconds the host's clock is ahead of the store's. 0 unless the difference
     /// could select another due time.
     pub skew: i64,

@@ -430,6 +430,10 @@ impl Card {
             ),
         };
         self.add_field("due", &due);
+        if !schedule.options.after.is_empty() {
+            let keys: Vec<_> = schedule.options.after.iter().map(Key::as_str).collect();
+            self.add_field("after", &keys.join(", "));
+        }
 
         let coming = schedule.next_future_due_time();
         if coming != schedule.first_open_due_time() || schedule.is_overdue() {

@@ -7,7 +7,6 @@ mod by_hand;
 mod ci;
 mod dashboard;
 mod deploying;
-mod dump_and_copy;
 mod morning;
 mod moving;
 mod pipelines;
@@ -78,7 +77,7 @@ fn recipe(title: &str) -> Vec<&'static str> {
 }
 
 #[track_caller]
-fn recipe_in(page: &'static str, title: &str) -> Vec<&'static str> {
+pub(crate) fn recipe_in(page: &'static str, title: &str) -> Vec<&'static str> {
     let mut chapters = page.split("\n## ");
     let chapter = chapters.find(|text| text.starts_with(title));
     let chapter = chapter.unwrap_or_else(|| panic!("there is no recipe {title:?}"));
@@ -95,7 +94,7 @@ fn inline_code(page: &'static str, beginning: &str) -> &'static str {
 }
 
 /// Returns the command in the last line of a crontab.
-fn cron_command(crontab: &str) -> String {
+pub(crate) fn cron_command(crontab: &str) -> String {
     let line = crontab.lines().last().expect("a line");
     let fields: Vec<&str> = line.split_whitespace().collect();
     assert!(fields.len() > 5, "{line}");

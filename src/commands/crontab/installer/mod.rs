@@ -247,6 +247,9 @@ impl Installer<'_> {
         if newly_locked.iter().any(|proposal| !proposal.is_dispatcher) {
             self.dialogue.explain_restarts();
         }
+        if newly_locked.len() > 1 {
+            self.dialogue.explain_that_jobs_may_part();
+        }
         let new_lines: Vec<usize> = newly_locked.iter().map(|proposal| proposal.line).collect();
         let keep_output_lines =
             &self.choose_lines_for_keep_output(&with_final_keys, &new_lines, &mut replies)?;

@@ -114,3 +114,16 @@ fn install_says_who_gets_all_alerts_if_there_are_several_mailtos() {
         assert!(host.read("installed").ends_with("dblock alert\n"));
     }
 }
+
+#[test]
+fn locking_several_jobs_brings_one_note_about_after() {
+    let crontab = "0 2 * * * ./dump.sh\n0 3 * * * ./copy.sh\n0 4 * * * ./prune.sh\n";
+    for (lines, notes) in [(1, 0), (3, 1)] {
+        let host = Host::new(&String::from_iter(
+            crontab.split_inclusive('\n').take(lines),
+        ));
+        let installed = host.install("--yes").code(0);
+        assert_eq!(installed.stderr_text().matches("--after").count(), notes);
+        assert!(!host.read("installed").contains("--after"));
+    }
+}

@@ -15,19 +15,19 @@ use crate::support::redis::Redis;
 use crate::support::server::Rows;
 use crate::support::zookeeper::Client;
 
-/// Slots 59991 to 59999, 65533 and 65534 hold the state of `--service` and `--every`, not leases.
+/// Slots 59990 to 59999, 65533 and 65534 hold the state of `--service` and `--every`, not leases.
 /// No release records the commands of operators.
 const TABLES: [(&str, &str); 6] = [
     (
         "lock",
         "SELECT lock_key, slot, slots, kind, state, delay_ms, keep_until > 0, \
          done_until > 0, command, note, revoke_reason FROM dblock_lock \
-         WHERE slot NOT IN (59991, 59992, 59993, 59994, 59995, 59996, 59997, 59998, 59999, 65533, 65534)",
+         WHERE slot NOT IN (59990, 59991, 59992, 59993, 59994, 59995, 59996, 59997, 59998, 59999, 65533, 65534)",
     ),
     (
         "ttl",
         "SELECT lock_key, slot, ttl_ms FROM dblock_lock \
-         WHERE slot NOT IN (59991, 59992, 59993, 59994, 59995, 59996, 59997, 59998, 59999, 65533, 65534)",
+         WHERE slot NOT IN (59990, 59991, 59992, 59993, 59994, 59995, 59996, 59997, 59998, 59999, 65533, 65534)",
     ),
     // The other columns of this row are the schedule state, whose form differs between versions.
     (
@@ -54,7 +54,7 @@ const TERMS: &str = "SELECT lock_key, max(keep_until - granted_at + 500, 0) / 10
                      max(done_until - acquired_at + 500, 0) / 1000, \
                      iif(state = 'blocked' AND expire_at < 1e15, expire_at - granted_at, 0) / 1000 \
                      FROM dblock_lock \
-                     WHERE slot NOT IN (59991, 59992, 59993, 59994, 59995, 59996, 59997, 59998, 59999, 65532, 65533, 65534) \
+                     WHERE slot NOT IN (59990, 59991, 59992, 59993, 59994, 59995, 59996, 59997, 59998, 59999, 65532, 65533, 65534) \
                      AND lock_key NOT IN \
                      (SELECT lock_key FROM dblock_lock WHERE slot = 65534 AND command <> '')";
 
@@ -102,6 +102,7 @@ fn tables(queries: &[(&str, &str)], query: impl Fn(&str) -> Rows) -> Vec<String>
 fn cell(name: &str, text: &str) -> Option<[String; 2]> {
     let mut record: Value = serde_json::from_str(&text[text.find('{')?..]).ok()?;
     let records = [
+        "slot:59990",
         "slot:59991",
         "slot:59992",
         "slot:59993",

@@ -132,3 +132,56 @@ fn the_rerun_that_is_advised_for_a_skipped_first_run_makes_it_up() {
     assert_eq!(site.count_runs(), 1);
     assert!(!card.contains("MISSED"), "{card}");
 }
+
+#[test]
+fn the_advice_for_a_job_whose_leaders_host_is_down_repeats_the_whole_chain() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    let [dump, copy, prune] = [
+        "RUN --key dump -- job dump",
+        "RUN --key copy --after dump -- job copy",
+        "RUN --key prune --after copy --at-most-once -- job prune",
+    ];
+    site.install(
+        "deploy",
+        &format!("DAILY {dump}\nDAILY {copy}\nDAILY {prune}\n"),
+    );
+    site.fix();
+    let night = format!("{dump}; {copy}; rm /run/shared/fixed; {prune}");
+    site.run_as("deploy", &night).code(3);
+
+    site.run("hostname web-2; : >fixed; : >runs").code(0);
+    site.run("dblock rerun prune --despite-at-most-once")
+        .code(75)
+        .says(&["\"copy\", which ran on web-1"]);
+    let chain = "dblock rerun dump --force && dblock rerun copy --force && \
+        dblock rerun prune --despite-at-most-once";
+    site.assert_advice("prune", "--despite-at-most-once as deploy on web-1");
+    site.assert_advice(
+        "prune",
+        &format!("if down {chain} as deploy on another host"),
+    );
+
+    site.run(chain).code(0);
+    let runs = ["dump", "copy", "prune"].map(|job| format!("{job} deploy due\n"));
+    assert_eq!(site.read("runs"), runs.concat());
+    site.run("dblock status --check").code(0);
+}
+
+#[test]
+fn nobody_is_advised_to_repeat_a_leader_with_at_most_once() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    let [pay, tell] = [
+        "RUN --key pay --at-most-once -- true",
+        "RUN --key tell --after pay -- job tell",
+    ];
+    site.install("deploy", &format!("DAILY {pay}\nDAILY {tell}\n"));
+    site.run_as("deploy", &format!("{pay}; {tell}")).code(3);
+
+    site.assert_advice("tell", "do now dblock rerun tell as deploy on web-1");
+    site.assert_advice("tell", "\"pay\" must not run twice");
+    assert!(!site.card("tell").contains("rerun pay"));
+}
