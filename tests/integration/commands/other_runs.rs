@@ -137,10 +137,10 @@ fn a_run_that_inherits_the_latest_due_time_or_that_of_an_enclosing_job_counts() 
 #[test]
 fn a_run_that_inherits_an_earlier_due_time_still_fails_with_a_step_of_its_script() {
     let fleet = Fleet::embedded();
-    let job = "-- sh -c 'sh -c \"exit 3\" | cat'";
+    let job = "-- sh -c 'gzip -c /missing | cat'";
     let by_cron = format!("dblock run --key $K {NIGHTLY} {job}");
-    fleet.at("01-05 02:00").shell(&by_cron).run().code(3);
+    fleet.at("01-05 02:00").shell(&by_cron).run().code(1);
 
     let by_hand = format!("env DBLOCK_DUE=2021-01-04 dblock run --key $K {job}");
-    fleet.at("01-05 09:00").shell(&by_hand).run().code(3);
+    fleet.at("01-05 09:00").shell(&by_hand).run().code(1);
 }
