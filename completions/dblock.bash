@@ -2388,7 +2388,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__run)
-            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --kill-mode --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --on-success --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --once --order --shared --grace --trigger --at-most-once --prefer --service --help"
+            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --kill-mode --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --on-success --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --once --order --shared --grace --trigger --at-most-once --after --prefer --service --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2644,6 +2644,10 @@ _dblock() {
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
                         compopt -o nospace
                     fi
+                    return 0
+                    ;;
+                --after)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --prefer)
@@ -2917,7 +2921,7 @@ _dblock_or_key() {
     fi
     case $previous in
         -k | --key) is_key=1 ;;
-        --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --except | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --kill-mode | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
+        --after | --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --except | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --kill-mode | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
         *)
             case $command in
                 status | history | metrics | force-release | block | unblock | rerun | resolve | retire | check | renew | release)

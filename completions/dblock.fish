@@ -98,6 +98,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --tries, --at-most-once and the start deadline set by --wait'
 scheduled\t'A scheduler, even in a terminal: print only problems, and obey all limits'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l after -d 'With --every and crontab fields, start only once the job KEY has succeeded, and on the same host; can be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l prefer -d 'With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy; the default except with --once or --service; an error with --every'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'

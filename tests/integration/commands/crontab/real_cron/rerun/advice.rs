@@ -152,9 +152,10 @@ fn the_advice_for_a_job_whose_leaders_host_is_down_repeats_the_whole_chain() {
     site.run_as("deploy", &night).code(3);
 
     site.run("hostname web-2; : >fixed; : >runs").code(0);
-    site.run("dblock rerun prune --despite-at-most-once")
-        .code(75)
-        .says(&["\"copy\", which ran on web-1"]);
+    let refusal = site
+        .run("dblock rerun prune --despite-at-most-once")
+        .code(75);
+    assert!(refusal.text().contains("\"copy\", which ran on web-1"));
     let chain = "dblock rerun dump --force && dblock rerun copy --force && \
         dblock rerun prune --despite-at-most-once";
     site.assert_advice("prune", "--despite-at-most-once as deploy on web-1");
