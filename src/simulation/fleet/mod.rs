@@ -176,6 +176,10 @@ fn fleets_that_were_once_misjudged_keep_the_rules() {
     check_seeds(swarm::draw, &seeds);
     // A MISMATCH in place of the notice.
     check_seeds(swarm::draw_with_odd_host, &[5_000_004]);
+    // An early rerun between two outages of all hosts.
+    check_seeds(swarm::draw_with_reruns, &[63]);
+    // A late failure after a success.
+    check_seeds(swarm::draw_with_overlap, &[103]);
 }
 
 fn check_seeds(draw: fn(u64) -> Scenario, seeds: &[u64]) {

@@ -373,7 +373,12 @@ impl<'a> Truth<'a> {
         };
         let has_start = |due: &DueTime| {
             let mut starts = self.starts.iter();
-            starts.any(|it| it.due == due.at && it.by != Starter::OtherCommand && is_known(it))
+            starts.any(|it| {
+                // A rerun in the last seconds of a period is for the next due time.
+                let is_early =
+                    it.by == Starter::Rerun && self.is_in_last_seconds(due, it.life.start);
+                it.due == due.at && it.by != Starter::OtherCommand && !is_early && is_known(it)
+            })
         };
         // `resolve` leaves the same record as a start, for the due time at which it is run or the one before.
         let has_record = |shift: i64, due: &DueTime| {
