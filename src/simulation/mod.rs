@@ -12,7 +12,7 @@
 //! | `network.rs` | store calls and network faults |
 //! | `queue.rs` | a queue that answers at random |
 //! | `dice.rs` | the source of all decisions |
-//! | `fleet/` | a second simulation: days of a whole fleet, judged by seven rules |
+//! | `fleet/` | a second simulation: days of a whole fleet, judged by eight rules |
 
 #![expect(
     clippy::print_stdout,

@@ -1,15 +1,16 @@
 //! Days of a fleet in which features meet. dblock's own commands run on simulated hosts, and are judged
-//! by what really happened. docs/development/testing.md#the-fleet has the seven rules.
+//! by what really happened. docs/development/testing.md#the-fleet has the eight rules.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `scenario.rs` | a fleet and what happens to it, as plain data |
 //! | `swarm.rs` | draws a scenario from a seed |
+//! | `chains.rs` | draws one whose jobs have `--after` |
 //! | `crontabs/` | draws a story instead: a month of crontabs with quirks and mistakes |
 //! | `scheduler.rs`, `cron.rs` | the due times and the starts; they do not use dblock's calendar |
 //! | `player/` | plays either in virtual time |
 //! | `log.rs` | what happened, and what dblock said |
-//! | `oracle/` | the seven rules |
+//! | `oracle/` | the eight rules |
 //! | `counts.rs` | fixed weeks, and the number of their messages |
 //! | `together.rs` | fixed nights, and the hosts that run the job |
 //! | `shrink.rs`, `timeline.rs`, `tally.rs` | what is printed about failures |
@@ -18,6 +19,7 @@
 //! To cross a new feature with all others, add it to `scenario.rs`, `swarm.rs`, `player/events.rs`,
 //! `player/steps.rs` and `timeline.rs`.
 
+mod chains;
 mod counts;
 mod cron;
 mod crontabs;

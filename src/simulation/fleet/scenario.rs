@@ -50,6 +50,8 @@ pub(super) struct Job {
     pub delay: i64,
     /// Whether `--every` has the period in place of the fields.
     pub is_interval: bool,
+    /// The keys of its `--after`. Those jobs come before it in the scenario.
+    pub after: &'static [&'static str],
     pub tries: Option<u16>,
     pub at_most_once: bool,
     /// How many of the first hosts have `--tries 2` in place of `--at-most-once`.
@@ -227,11 +229,23 @@ pub(super) enum HoldUp {
     InScheduler,
     /// Before its first call reaches the store.
     AtLogin,
+    /// Between its check-in and its first request for the lock.
+    BeforeGrant,
     /// Between the last answer of the store and the beginning of the job.
     AfterGrant,
 }
 
 impl Scenario {
+    pub(super) fn order_events(&mut self) {
+        self.events.sort_by_key(|(at, _)| *at);
+        // The oracle tells the order of two events by their times.
+        let mut earliest = i64::MIN;
+        for (at, _) in &mut self.events {
+            *at = earliest.max(*at);
+            earliest = *at + 1;
+        }
+    }
+
     /// Returns where cron's starts for a due time stand still, and for how long.
     pub(super) fn hold_up(&self, number: usize, due: i64) -> Option<(HoldUp, i64)> {
         self.events.iter().find_map(|(at, event)| match *event {
@@ -400,6 +414,9 @@ impl Job {
                     .into_iter()
                     .flat_map(|value| [option.to_owned(), value]),
             );
+        }
+        for key in self.after {
+            words.extend(["--after", key].map(str::to_owned));
         }
         words.extend(self.at_most_once.then(|| "--at-most-once".to_owned()));
         words.extend(self.is_shared.then(|| "--shared".to_owned()));

@@ -60,6 +60,8 @@ fn simplifications(scenario: &Scenario) -> Vec<Scenario> {
 fn remove_last_job(scenario: &mut Scenario) {
     if scenario.jobs.len() > 1 {
         scenario.jobs.pop();
+        let removed = Some(scenario.jobs.len());
+        scenario.events.retain(|(_, event)| event.job() != removed);
     }
 }
 

@@ -318,13 +318,7 @@ impl Draft {
         for (at, _) in &mut scenario.events {
             *at += due - self.focus;
         }
-        scenario.events.sort_by_key(|(at, _)| *at);
-        // The oracle tells the order of two events by their times.
-        let mut earliest = i64::MIN;
-        for (at, _) in &mut scenario.events {
-            *at = earliest.max(*at);
-            earliest = *at + 1;
-        }
+        scenario.order_events();
         scenario.end += 2 * period + (3 * period).min(4 * HOUR);
         scenario
     }

@@ -1,4 +1,4 @@
-//! Judges a log by the seven rules of docs/development/testing.md#the-fleet. It uses nothing of dblock's own code.
+//! Judges a log by the eight rules of docs/development/testing.md#the-fleet. It uses nothing of dblock's own code.
 //!
 //! An exception for a documented limit points to the heading that states it, and gives the limit in its own
 //! words. tests/integration/manual.rs checks that the heading exists. If the manual does not state a limit,
@@ -14,6 +14,7 @@
 //! | `statements.rs` | 5. What dblock states, predicts or advises is true. |
 //! | `quiet.rs` | 6. A healthy fleet is silent, and a lasting cause mails once a day. |
 //! | `order.rs` | 7. A job runs on the first host in the order. |
+//! | `followers.rs` | 8. A job with `--after` starts only after its leaders' success, and on their host. |
 //! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
 //! | `successes.rs` | 3 and 5: what is called a success has been one, and a job whose runs all fail pages |
 //! | `reruns.rs` | 2 and 5, for `dblock rerun` |
@@ -23,6 +24,7 @@
 
 mod critical;
 mod crontabs;
+mod followers;
 mod hosts;
 mod incidents;
 mod order;
@@ -64,10 +66,16 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
         }
 
         reported::check(&truth, &mut violations);
-        required::check(&truth, &mut violations);
         repeats::check(&truth, &mut violations);
         critical::check(&truth, &mut violations);
         statements::check(&truth, &mut violations);
+        // The other rules expect that any host may run the job as soon as it is due.
+        if !truth.job.after.is_empty() {
+            followers::check(&truth, &mut violations);
+            continue;
+        }
+
+        required::check(&truth, &mut violations);
         quiet::check(&truth, &mut violations);
         order::check(&truth, &mut violations);
     }

@@ -3,6 +3,7 @@
 
 use jiff::Timestamp;
 
+use super::followers::are_leaders_ready;
 use super::repeats::has_at_most_once;
 use super::truth::{Truth, is_known_success};
 use super::violations::{Kind, Violations};
@@ -163,7 +164,13 @@ fn false_result(truth: &Truth<'_>, rerun: &Rerun, run: Option<&Run>) -> Option<K
     }
 
     let span = rerun.at - truth.job.effective_ttl() - SECOND..ended_at + MINUTE;
+    let due = if truth.is_in_last_seconds(latest, rerun.at) {
+        latest.next
+    } else {
+        latest.at
+    };
     let is_hindered = truth.log.is_cut_off(rerun.host, &span)
+        || !are_leaders_ready(truth, rerun.host, due, &span)
         || truth.log.lost_replies.iter().any(|at| span.contains(at))
         || truth.blocks.iter().any(|it| overlap(&it.life, &span))
         || truth.runs.iter().any(|it| overlap(&it.life, &span))

@@ -79,10 +79,7 @@ impl Player<'_> {
         } else if command.starts_with("dblock rerun ") {
             let is_named = |host: &usize| remarks.contains(&format!(" on {}", host_name(*host)));
             let host = (0..self.hosts.len()).find(is_named).unwrap_or(host);
-            Some(Happening::Rerun(Box::new(Rerun {
-                is_advised: true,
-                ..Rerun::new(job, host, command, true)
-            })))
+            Some(self.advised_rerun(host, command))
         } else if advice.contains("dblock resolve") {
             Some(Happening::Event(Event::Resolve { job }))
         } else if advice.contains("dblock force-release") {
@@ -90,6 +87,21 @@ impl Player<'_> {
         } else {
             None
         }
+    }
+
+    /// The advice about a follower may be a rerun of each job of its chain, joined by `&&`.
+    fn advised_rerun(&self, host: usize, commands: &str) -> Happening {
+        let (command, next_commands) = match commands.split_once(" && ") {
+            Some((first, others)) => (first, Some(others.to_owned())),
+            None => (commands, None),
+        };
+        let words = words(command);
+        let job = self.jobs.iter().position(|job| words.contains(&job.key));
+        Happening::Rerun(Box::new(Rerun {
+            is_advised: true,
+            next_commands,
+            ..Rerun::new(job.expect("a job"), host, command, true)
+        }))
     }
 
     /// Runs `dblock rerun` up to the start of its line, which is then a process like any other.
@@ -143,5 +155,9 @@ impl Player<'_> {
         let rerun = reruns.find(|it| it.start == Some(id)).expect("a rerun");
         rerun.status = status;
         rerun.output.extend(output);
+
+        if let (Some(0), Some(commands)) = (status, rerun.next_commands.clone()) {
+            self.plan(self.now + 10, self.advised_rerun(host, &commands));
+        }
     }
 }
