@@ -83,15 +83,19 @@ impl Follower<'_> {
             }
             LeaderState::InCycle => "remove --after from one of these jobs",
             // The leaders have run on different hosts, or one has left nothing to follow.
-            LeaderState::SucceededOn(_) | LeaderState::Resolved => {
+            LeaderState::SucceededOn(_)
+            | LeaderState::Resolved
+            | LeaderState::FailedUnscheduled => {
                 let effect = self.with_cautions(format!("{}on one host", self.as_user()));
                 return self.with_steps(diagnosis, self.run_of_chain(), Some(effect), None);
             }
             LeaderState::Due | LeaderState::UnfinishedOn(_) | LeaderState::Failed => {
                 let status = self.facts.suggester.command_for_key("status", leader);
-                let place = "on that job's host, unless this one has followed by itself";
+                let place = format!(
+                    "on the host where \"{leader}\" succeeds, unless a waiting host has started it by then"
+                );
                 let then = FollowUp::new("then", "then", self.own_run())
-                    .with_effect(&self.with_cautions(place.to_owned()));
+                    .with_effect(&sanitize(&self.with_cautions(place)));
                 let effect = "deal with that job first".to_owned();
                 let step = NextStep::Command(status);
                 return self.with_steps(diagnosis, step, Some(effect), Some(then));

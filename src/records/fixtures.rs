@@ -122,6 +122,7 @@ fn generate_done(stored: &Job, rng: &mut Rng) -> Done {
             success: host.map(|host| (format!("h{host}"), stored.now)),
             due,
             resolution: None,
+            unscheduled_failure: generate(rng),
             id,
         };
     }
@@ -136,6 +137,7 @@ fn generate_done(stored: &Job, rng: &mut Rng) -> Done {
         success: resolution.success.clone(),
         due,
         resolution: Some(resolution),
+        unscheduled_failure: generate(rng),
         id,
     }
 }

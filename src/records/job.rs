@@ -76,6 +76,9 @@ pub(crate) struct Done {
     pub due: Option<HostTime>,
     /// What a person has resolved since the last success.
     pub resolution: Option<Resolution>,
+    /// When the job's own command last failed without `--every`. A success on a host with 0.6.0 leaves it in
+    /// place, so use [`Job::has_failed_unscheduled`].
+    pub unscheduled_failure: Option<StoreTime>,
     /// A random id, which every version replaces with each success or resolution. An unknown job has none.
     pub(super) id: Option<Owner>,
 }
@@ -190,6 +193,12 @@ impl Job {
         succeeded_at.max(self.resolved_at())
     }
 
+    /// Returns whether a run without `--every` has failed since the last success or resolution.
+    pub(crate) fn has_failed_unscheduled(&self) -> bool {
+        let failure = self.done.unscheduled_failure;
+        failure.is_some() && failure >= self.last_success_or_resolution()
+    }
+
     /// Returns whether the job has ever succeeded, or been resolved.
     pub(crate) fn has_success_or_resolution(&self) -> bool {
         self.last_success_or_resolution().is_some()
@@ -237,6 +246,7 @@ impl Job {
         if run.succeeded() {
             self.done.success = Some((run.claimant.host.clone(), self.now));
             self.done.resolution = None;
+            self.done.unscheduled_failure = None;
             self.late_runs = LateRuns::default();
         }
         if run.succeeded() || !self.is_known {

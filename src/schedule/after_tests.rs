@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use super::fixtures::{TestKey, hourly, interval, lease, now, start_of_line};
+use super::fixtures::{TestKey, exited, hourly, interval, lease, now, start_of_line};
 use super::{Leaders, ScheduledStart, SkipReason, Stage, Trigger};
 use crate::lock::{Holder, Key, State, Token};
 use crate::records::{Job, StartId};
@@ -78,6 +78,26 @@ fn a_success_does_not_count_once_the_leader_is_due_has_begun_has_failed_or_was_r
     dump.arrive(&hourly(120));
     dump.check_in(&hourly(120), Stage::Granted(Token(2)), 120);
     assert_held_back(&dump, &[], 125, "has not finished on web-1");
+}
+
+#[test]
+fn a_failure_of_the_leaders_own_command_without_every_counts_until_the_next_success() {
+    let mut dump = TestKey::with_successes(&[60]);
+    let obstacle_at = |dump: &TestKey, minute| {
+        let leaders = leaders(&[named("dump", dump, minute)], &[]);
+        obstacle(&copy("web-1", minute, leaders), minute)
+    };
+
+    let mut cleanup = lease(2, 1);
+    cleanup.claimant.command = "cleanup".into();
+    dump.record_unscheduled_run_end(&exited(&cleanup, 3), now(70));
+    assert_eq!(obstacle_at(&dump, 90), "");
+
+    dump.record_unscheduled_run_end(&exited(&lease(3, 1), 3), now(75));
+    assert_held_back(&dump, &[], 90, "has failed in a run without --every");
+
+    dump.record_unscheduled_run_end(&exited(&lease(4, 1), 0), now(80));
+    assert_eq!(obstacle_at(&dump, 90), "");
 }
 
 #[test]

@@ -1,24 +1,29 @@
-//! The record of the keys that a job's `--after` names.
+//! The record of what `--after` needs: the keys that a job follows, and a failure that holds back its followers.
 
 use serde::{Deserialize, Serialize};
 
 use super::codec::{self, JobRecord, Record};
 use crate::lock::{AFTER_SLOT, Key};
+use crate::records::Job;
+use crate::system::moment::StoreTime;
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::records) struct After {
     keys: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed_at: Option<StoreTime>,
 }
 
 impl After {
-    pub(in crate::records) fn from_keys(keys: &[Key]) -> Self {
+    pub(in crate::records) fn new(keys: &[Key], failed_at: Option<StoreTime>) -> Self {
         let keys = keys.iter().map(Key::to_string).collect();
-        Self { keys }
+        Self { keys, failed_at }
     }
 
-    pub(super) fn into_keys(self) -> Vec<Key> {
-        self.keys.into_iter().map(Key::from_store).collect()
+    pub(super) fn fill(self, job: &mut Job) {
+        job.options.after = self.keys.into_iter().map(Key::from_store).collect();
+        job.done.unscheduled_failure = self.failed_at;
     }
 }
 
@@ -31,5 +36,6 @@ impl Record for After {}
 
 /// Returns whether the record has room for all of these keys. It cannot do without any of them.
 pub(crate) fn can_store_leaders(keys: &[Key]) -> bool {
-    codec::fits_in_row(&After::from_keys(keys))
+    let longest_time = StoreTime::from_unix_millis(i64::MAX);
+    codec::fits_in_row(&After::new(keys, Some(longest_time)))
 }

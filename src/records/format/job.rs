@@ -71,7 +71,7 @@ impl Job {
         schedule_row::fill(&mut job, schedule, rows);
         Journal::read(rows).fill(&mut job);
         job.times.moves = JobRecord::read(rows);
-        job.options.after = After::read(rows).into_keys();
+        After::read(rows).fill(&mut job);
         job.coverage = JobRecord::read(rows);
         job.late_runs = JobRecord::read(rows);
         job.evidence.origins = JobRecord::read(rows);
@@ -91,7 +91,7 @@ impl Job {
         if let Some(resolution) = self.done.resolution {
             resolution.write(rows, now);
         }
-        After::from_keys(&self.options.after).write(rows, now);
+        After::new(&self.options.after, self.done.unscheduled_failure).write(rows, now);
         self.coverage.write(rows, now);
         self.late_runs.write(rows, now);
         self.evidence.origins.write(rows, now);

@@ -31,6 +31,7 @@ use crate::records::{
 };
 use crate::records::{LateRuns, RealSuccess};
 use crate::schedule::{Every, ScheduledStart};
+use crate::system::moment::StoreTime;
 use crate::system::moment::{Clock, HostTime, Moment};
 
 const NOW: Now = Now { clock: 0, day: 0 };
@@ -741,7 +742,11 @@ fn moves_of_a_job() {
 fn keys_of_the_jobs_that_a_job_follows() {
     let keys = ["dump", "files"].map(|key| Key::from_store(key.into()));
     let json = r#"{"keys":["dump","files"]}"#;
-    assert_record(59990, json, &After::from_keys(&keys));
+    assert_record(59990, json, &After::new(&keys, None));
+
+    let failed_at = StoreTime::from_unix_millis(1_799_280_300_000);
+    let json = r#"{"keys":[],"failed_at":1799280300000}"#;
+    assert_record(59990, json, &After::new(&[], Some(failed_at)));
 }
 
 #[test]

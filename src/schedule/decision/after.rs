@@ -1,6 +1,6 @@
 //! `--after`: a *follower* starts only once its *leaders* have succeeded, and only on their host.
 //!
-//! Nothing is stored for this in the leader, and nothing starts a follower but its scheduler. The follower's
+//! A leader does not know its followers, and nothing starts a follower but its scheduler. The follower's
 //! invocations read the leaders before each check-in, and wait until the [`Gate`] lets one of them through.
 
 use std::time::Duration;
@@ -24,6 +24,8 @@ pub(crate) enum LeaderState {
     /// A run is in progress on this host, or the host has died.
     UnfinishedOn(String),
     Failed,
+    /// It is not due, and a run without `--every` has failed since its success.
+    FailedUnscheduled,
     Resolved,
     /// The store has no scheduled job with its key.
     Unknown,
@@ -52,7 +54,7 @@ impl Leaders {
     }
 
     /// Returns `None` for a leader that was declared, and has never run or been due.
-    fn state(&self, follower: &Key, key: &Key, due: StoreTime) -> Option<LeaderState> {
+    pub(crate) fn state(&self, follower: &Key, key: &Key, due: StoreTime) -> Option<LeaderState> {
         let Some(leader) = self.get(key) else {
             return Some(LeaderState::Unknown);
         };
@@ -72,6 +74,8 @@ impl Leaders {
                 LeaderState::Failed
             } else if job.first_open_due_time() <= due {
                 LeaderState::Due
+            } else if job.has_failed_unscheduled() {
+                LeaderState::FailedUnscheduled
             } else if job.resolved_at().is_some() {
                 LeaderState::Resolved
             } else {
@@ -188,20 +192,27 @@ impl fmt::Display for Gate {
             _ => "it runs after",
         };
         for (key, state) in &self.0 {
-            write!(f, "{beginning} \"{key}\", which ")?;
+            write!(f, "{beginning} \"{key}\", which {state}")?;
             beginning = ", and as";
-            match state {
-                LeaderState::SucceededOn(host) => write!(f, "ran on {host}"),
-                LeaderState::Due => f.write_str("is due and has not run yet"),
-                LeaderState::UnfinishedOn(host) => write!(f, "has not finished on {host}"),
-                LeaderState::Failed => f.write_str("has failed"),
-                LeaderState::Resolved => f.write_str("was resolved without a success"),
-                LeaderState::Unknown => f.write_str("is not a scheduled job in this store"),
-                LeaderState::Unusable => f.write_str("has an interval or --shared"),
-                LeaderState::InCycle => f.write_str("in turn runs after this job"),
-            }?;
         }
         Ok(())
+    }
+}
+
+/// What follows "which".
+impl fmt::Display for LeaderState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SucceededOn(host) => write!(f, "ran on {host}"),
+            Self::Due => f.write_str("is due and has not run yet"),
+            Self::UnfinishedOn(host) => write!(f, "has not finished on {host}"),
+            Self::Failed => f.write_str("has failed"),
+            Self::FailedUnscheduled => f.write_str("has failed in a run without --every"),
+            Self::Resolved => f.write_str("was resolved without a success"),
+            Self::Unknown => f.write_str("is not a scheduled job in this store"),
+            Self::Unusable => f.write_str("has an interval or --shared"),
+            Self::InCycle => f.write_str("in turn runs after this job"),
+        }
     }
 }
 

@@ -363,13 +363,13 @@ impl<C: KvBackend> KvStore<C> {
 }
 
 /// Returns whether a release may have to record its run for a scheduled job, as far as the `cached` snapshot
-/// shows. The next holder has to find a success, so one change must then do both.
+/// shows. The next holder has to find the result, so one change must then do both.
 fn may_count_for_job(entry: &Entry, cached: &Snapshot) -> bool {
     if entry.every.is_some() || cached.freshness == Freshness::Guess {
         return true;
     }
     let job = Job::from_rows(&cached.rows(), cached.now_for_rules());
-    entry.succeeded() && job.is_some_and(|job| job.last_ended_token() != entry.grant.token)
+    job.is_some_and(|job| job.last_ended_token() != entry.grant.token)
 }
 
 /// Returns the answer of a [closed](Snapshot::closed) server to a request that it would otherwise

@@ -351,7 +351,7 @@ impl Card {
         }
 
         if let Some(schedule) = facts.schedule {
-            self.add_due_times(schedule, facts.now);
+            self.add_due_times(schedule, facts);
         }
     }
 
@@ -420,7 +420,8 @@ impl Card {
     }
 
     /// Adds the next due time, the last ones that had no run, and a suspicion of two jobs.
-    fn add_due_times(&mut self, schedule: &Job, now: HostTime) {
+    fn add_due_times(&mut self, schedule: &Job, facts: Facts<'_>) {
+        let now = facts.now;
         let every = format_frequency(schedule);
         let due = match schedule.overdue_by() {
             Some(late) => format!("{every}; overdue for {}", format_duration(late)),
@@ -431,8 +432,7 @@ impl Card {
         };
         self.add_field("due", &due);
         if !schedule.options.after.is_empty() {
-            let keys: Vec<_> = schedule.options.after.iter().map(Key::as_str).collect();
-            self.add_field("after", &keys.join(", "));
+            self.add_field("after", &describe_leaders(schedule, facts));
         }
 
         let coming = schedule.next_future_due_time();
@@ -503,4 +503,18 @@ pub(crate) fn headline(row: &Holder, overview: &Overview) -> String {
         State::Blocked if row.has_no_end() => format!("blocked by {who}"),
         State::Blocked => format!("blocked until {end} by {who}"),
     }
+}
+
+/// Lists the keys of a job's `--after` and, once it is due, how far they have got. When it is overdue, its
+/// diagnosis says that.
+fn describe_leaders(job: &Job, facts: Facts<'_>) -> String {
+    let open_due_time = job
+        .last_open_due_time(job.now)
+        .filter(|_| !job.is_overdue());
+    let describe =
+        |key: &Key| match open_due_time.and_then(|due| facts.leaders.state(&job.key, key, due)) {
+            Some(state) => format!("{key}, which {state}"),
+            None => key.to_string(),
+        };
+    Vec::from_iter(job.options.after.iter().map(describe)).join("; ")
 }

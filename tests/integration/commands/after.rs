@@ -41,8 +41,9 @@ fn a_job_waits_on_every_host_and_runs_where_its_leader_has_succeeded(fleet: &Fle
     let copy = format!("{run} --key $K --after $K-dump --prefer web-1 -- hostname");
     let starts = ["web-1", "web-2"].map(|host| start_waiting(fleet, host, &copy));
 
-    let dump = format!("{run} --key $K-dump -- true");
-    fleet.shell_on("web-2", &dump).run().code(0);
+    let dump = "--key $K-dump -- sh -c 'exit ${STATUS:-0}'";
+    let by_cron = format!("{run} {dump}");
+    fleet.shell_on("web-2", &by_cron).run().code(0);
     let [first, second] = starts.map(|start| start.wait().code(0));
     first.stdout("");
     second.stdout("web-2\n");
@@ -51,6 +52,13 @@ fn a_job_waits_on_every_host_and_runs_where_its_leader_has_succeeded(fleet: &Fle
     let schedule = rows.as_array().and_then(|rows| rows.last());
     let after = &schedule.expect("a schedule")["after"];
     assert_eq!(*after, serde_json::json!([format!("{}-dump", fleet.key)]));
+
+    // A failure by hand may have overwritten the dump.
+    let by_hand = fleet.shell_on("web-2", &format!("dblock run {dump}"));
+    by_hand.env("STATUS", "3").run().code(3);
+    let other_copy = format!("{run} --key $K-other --after $K-dump --trigger manual -- true");
+    let refusal = fleet.shell_on("web-2", &other_copy).run().code(75);
+    refusal.says(&["has failed in a run without --every"]);
 }
 
 #[test]
@@ -84,6 +92,7 @@ fn the_manuals_copy_takes_only_a_dump_of_its_own_night_and_host() {
 
     fleet.at("01-05 03:00");
     copy("web-2").code(75).says(&["is due and has not run"]);
+    assert!(card(&fleet, "copy").contains("after dump, which is due and has not run"));
     dump("web-2", 3);
     copy("web-2").code(75).says(&["which has failed"]);
 }
