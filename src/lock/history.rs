@@ -387,29 +387,6 @@ impl Query {
             ..Self::default()
         }
     }
-
-    /// Returns whether an entry that ended `ago` matches, for stores that cannot
-    /// search. Ignores the limit.
-    #[must_use]
-    pub fn asks_for(&self, entry: &Entry, ago: Duration) -> bool {
-        if !self.keys.is_empty() && !self.keys.contains(&entry.grant.key) {
-            return false;
-        }
-        if let Some(host) = &self.host
-            && *host != entry.claimant.host
-        {
-            return false;
-        }
-        if self.since.is_some_and(|since| ago > since) {
-            return false;
-        }
-
-        match self.ends {
-            Ends::All => true,
-            Ends::Succeeded => entry.succeeded(),
-            Ends::Failed => entry.is_failure(),
-        }
-    }
 }
 
 /// The reason for a skipped attempt. Causes sort alphabetically.

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Error};
 
-use super::reader::{self, Matches, Scope, matches_host};
-use super::{BULK_LIMIT, MAX_ENTRIES_IN_MEMORY, grants_of, read_details, scope};
+use super::reader::{self, Matches, Scope, Search, matches_host};
+use super::{BULK_LIMIT, MAX_ENTRIES_IN_MEMORY, grants_of, read_details};
 use crate::cli::HistoryArgs;
 use crate::commands::session::Session;
 use crate::lock::{Ending, Ends, Entry, Grant, Kind, Query, State};
 use crate::output;
 use crate::store::{Backend, Span, StoreError};
 use crate::system::clock::{self, Tick};
-use crate::system::moment::HostTime;
 use crate::system::signals::Interrupt;
 use crate::views::HistoryRow;
 use crate::views::history as view;
@@ -25,33 +24,21 @@ const MAX_COMMIT_DELAY: Duration = Duration::from_secs(60);
 const MAX_CORRECTION_DELAY: Duration = Duration::from_secs(16 * 86_400);
 
 /// Prints one line for each entry, then polls for new ones.
-pub(super) fn follow(
-    session: Session,
-    args: &HistoryArgs,
-    query: &Query,
-    from: HostTime,
-) -> Result<(), Error> {
+pub(super) fn follow(session: Session, args: &HistoryArgs, search: &Search) -> Result<(), Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut session = session.without_retries()?;
 
     // Recent entries that the first query excludes must not show up as new.
-    let mut poller = Poller::new(query, scope(args));
+    let mut poller = Poller::new(&search.query, search.scope);
     let recent = poller.new_entries(session.store()?)?;
 
-    let matches = Matches::search(
-        &mut session,
-        query,
-        scope(args),
-        from,
-        MAX_ENTRIES_IN_MEMORY,
-        |page| {
-            // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
-            // ones.
-            if poller.known.len() < recent.len() + MAX_ENTRIES_IN_MEMORY as usize {
-                poller.known.extend(grants_of(page));
-            }
-        },
-    )?;
+    let matches = Matches::find(&mut session, search, MAX_ENTRIES_IN_MEMORY, |page| {
+        // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
+        // ones.
+        if poller.known.len() < recent.len() + MAX_ENTRIES_IN_MEMORY as usize {
+            poller.known.extend(grants_of(page));
+        }
+    })?;
     matches.for_each_page(&mut session, |session, entries| {
         print_lines(session, args, entries)
     })?;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Error;
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
-use self::reader::{Matches, Scope};
+use self::reader::{Matches, Scope, Search};
 use super::listing::{self, RowFilter};
 use super::local::destination::{replace_atomically, stdout_screen};
 use super::session::Session;
@@ -50,19 +50,21 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
         ends: if args.failed { Ends::Failed } else { Ends::All },
         limit: args.limit.unwrap_or(default_limit(args)),
     };
+    let scope = scope(args);
+    let search = Search { query, scope, from };
 
     let result = if args.follow {
-        follow::follow(session, args, &query, from)
+        follow::follow(session, args, &search)
     } else if args.summary {
-        summary::print_summary(session, &query, lookback(&query, from), args.json)
+        summary::print_summary(session, &search.query, lookback(&search), args.json)
     } else if wants_chart(args) {
-        draw_chart(session, args, &query, from)
+        draw_chart(session, args, &search)
     } else if args.skips {
-        print_skips(session, args, &query, from)
+        print_skips(session, args, &search)
     } else if args.json {
-        print_json(session, &query, from)
+        print_json(session, &search)
     } else {
-        print_table(session, args, &query, from)
+        print_table(session, args, &search)
     };
 
     match result {
@@ -104,23 +106,12 @@ fn default_limit(args: &HistoryArgs) -> u32 {
     }
 }
 
-fn print_table(
-    mut session: Session,
-    args: &HistoryArgs,
-    query: &Query,
-    from: HostTime,
-) -> Result<(), Error> {
+fn print_table(mut session: Session, args: &HistoryArgs, search: &Search) -> Result<(), Error> {
+    let query = &search.query;
     let mut table = HistoryTable::new(stdout_screen());
-    let matches = Matches::search(
-        &mut session,
-        query,
-        scope(args),
-        from,
-        MAX_ENTRIES_IN_MEMORY,
-        |page| {
-            table.widen_columns(page);
-        },
-    )?;
+    let matches = Matches::find(&mut session, search, MAX_ENTRIES_IN_MEMORY, |page| {
+        table.widen_columns(page);
+    })?;
 
     matches.for_each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
@@ -145,16 +136,9 @@ fn print_table(
     Ok(())
 }
 
-fn print_json(mut session: Session, query: &Query, from: HostTime) -> Result<(), Error> {
+fn print_json(mut session: Session, search: &Search) -> Result<(), Error> {
     let mut array = JsonArray::default();
-    let matches = Matches::search(
-        &mut session,
-        query,
-        Scope::Leases,
-        from,
-        MAX_ENTRIES_IN_MEMORY,
-        |_| (),
-    )?;
+    let matches = Matches::find(&mut session, search, MAX_ENTRIES_IN_MEMORY, |_| ())?;
     matches.for_each_page(&mut session, |session, entries| {
         let details = read_details(session, entries)?;
         let mut text = String::new();
@@ -198,13 +182,8 @@ fn read_details(session: &mut Session, entries: &[Entry]) -> Result<Details, Err
     })
 }
 
-fn print_skips(
-    mut session: Session,
-    args: &HistoryArgs,
-    query: &Query,
-    from: HostTime,
-) -> Result<(), Error> {
-    let skips = read_skips(&mut session, query, from)?;
+fn print_skips(mut session: Session, args: &HistoryArgs, search: &Search) -> Result<(), Error> {
+    let skips = read_skips(&mut session, search)?;
     let text = if args.json {
         output::pretty_json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?
     } else {
@@ -213,35 +192,30 @@ fn print_skips(
     Ok(output::print_or_fail(&text)?)
 }
 
-fn read_skips(session: &mut Session, query: &Query, from: HostTime) -> Result<Vec<Skips>, Error> {
-    session.ask(|store| store.skips(&query.keys, lookback(query, from), query.limit))
+fn read_skips(session: &mut Session, search: &Search) -> Result<Vec<Skips>, Error> {
+    session.ask(|store| store.skips(&search.query.keys, lookback(search), search.query.limit))
 }
 
 /// Returns how far back `--since` reaches.
-fn lookback(query: &Query, from: HostTime) -> Option<Duration> {
-    if query.since.is_none() && from > HostTime::EPOCH {
-        Some(clock::host_time().since(from))
+fn lookback(search: &Search) -> Option<Duration> {
+    if search.query.since.is_none() && search.from > HostTime::EPOCH {
+        Some(clock::host_time().since(search.from))
     } else {
-        query.since
+        search.query.since
     }
 }
 
 /// Prints the timeline, or writes the HTML page.
-fn draw_chart(
-    mut session: Session,
-    args: &HistoryArgs,
-    query: &Query,
-    from: HostTime,
-) -> Result<(), Error> {
+fn draw_chart(mut session: Session, args: &HistoryArgs, search: &Search) -> Result<(), Error> {
+    let query = &search.query;
     let mut progress = ProgressLine::shown_if_slow(session.console);
-    let entries =
-        Matches::search(&mut session, query, scope(args), from, u32::MAX, |_| ())?.entries;
+    let entries = Matches::find(&mut session, search, u32::MAX, |_| ())?.entries;
 
     let skips = if args.host.is_some() {
         // Skips are not counted by host.
         Vec::new()
     } else {
-        read_skips(&mut session, query, from)?
+        read_skips(&mut session, search)?
     };
 
     let mut overview =
@@ -262,11 +236,7 @@ fn draw_chart(
     let grouping = args.timeline.unwrap_or(LanesArg::Key);
     // If the limit has cut off older entries, the chart starts after them.
     let is_whole = (entries.len() as u64) < query.limit.into();
-    let since = if is_whole {
-        lookback(query, from)
-    } else {
-        None
-    };
+    let since = if is_whole { lookback(search) } else { None };
     let now = clock::host_time().taken_as_store_time().unix_millis();
     let mut chart = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
     let failed = chart.failed_runs_of_services(&overview);

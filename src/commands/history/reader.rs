@@ -13,6 +13,14 @@ use crate::store::HostMatch;
 use crate::store::{Backend, HistoryPage, Span, StoreError};
 use crate::system::moment::HostTime;
 
+/// What to look for.
+pub(super) struct Search {
+    pub query: Query,
+    pub scope: Scope,
+    /// The earliest end of an entry.
+    pub from: HostTime,
+}
+
 /// The entries that a query has found.
 pub(super) struct Matches {
     query: Query,
@@ -106,23 +114,22 @@ fn read_page(
 }
 
 impl Matches {
-    /// Finds the entries that ended at `from` or later, and passes each page to `inspect`.
-    /// Keeps them in memory unless there are more than `room`.
-    pub(super) fn search(
+    /// Finds the entries, and passes each page to `inspect`. Keeps them in memory unless there are
+    /// more than `room`.
+    pub(super) fn find(
         session: &mut Session,
-        query: &Query,
-        scope: Scope,
-        from: HostTime,
+        search: &Search,
         room: u32,
         mut inspect: impl FnMut(&[Entry]),
     ) -> Result<Self, Error> {
-        let mut query = query.clone();
+        let mut query = search.query.clone();
+        let scope = search.scope;
         let mut entries = Vec::new();
         let mut count = 0;
         let mut bounds = None;
         let mut progress = ProgressLine::shown_if_slow(session.console);
 
-        let from = from.taken_as_store_time().unix_millis();
+        let from = search.from.taken_as_store_time().unix_millis();
         let mut rest = Some(Span { from, ..Span::ALL });
         while query.limit > 0
             && let Some(span) = rest

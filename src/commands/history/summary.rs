@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::reader::{Matches, Scope};
+use super::reader::{Matches, Scope, Search};
 use crate::commands::local::destination::stdout_screen;
 use crate::commands::session::Session;
 use crate::lock::{Entry, Query};
@@ -33,12 +33,15 @@ pub(super) fn print_summary(
         }
     }
 
-    let whole = Query {
-        since: None,
-        limit: u32::MAX,
-        ..query.clone()
+    let whole = Search {
+        query: Query {
+            since: None,
+            limit: u32::MAX,
+            ..query.clone()
+        },
+        scope: Scope::Leases,
+        from: summary.previous_from().taken_as_host_time(),
     };
-    let from = summary.previous_from().taken_as_host_time();
     let mut progress = ProgressLine::shown_if_slow(session.console);
     let mut count = 0;
     let add_page = |page: &[Entry]| {
@@ -46,7 +49,7 @@ pub(super) fn print_summary(
         count += page.len();
         progress.update(&format!("read {count} history entries so far"));
     };
-    Matches::search(&mut session, &whole, Scope::Leases, from, 0, add_page)?;
+    Matches::find(&mut session, &whole, 0, add_page)?;
     progress.clear();
 
     let text = if as_json {

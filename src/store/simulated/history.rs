@@ -15,6 +15,21 @@ impl Connection {
     }
 }
 
+/// Returns whether a query asks for an entry of this age. Ignores the limit.
+fn is_match(query: &Query, entry: &Entry, age: Duration) -> bool {
+    let has_key = query.keys.is_empty() || query.keys.contains(&entry.grant.key);
+    let has_host = query
+        .host
+        .as_ref()
+        .is_none_or(|it| *it == entry.claimant.host);
+    let has_ending = match query.ends {
+        Ends::All => true,
+        Ends::Succeeded => entry.succeeded(),
+        Ends::Failed => entry.is_failure(),
+    };
+    has_key && has_host && has_ending && query.since.is_none_or(|since| age <= since)
+}
+
 impl History for Connection {
     fn record(&mut self, entry: &Entry) -> Result<()> {
         if !self.has_history() {
@@ -33,7 +48,7 @@ impl History for Connection {
         let tables = &self.lock_if_reachable()?.tables;
         let age = |entry: &Entry| millis(tables.memory.now.day - entry.ended_at.unwrap_or(0));
         let newest_first = tables.history.entries.iter().rev();
-        let found = newest_first.filter(|entry| query.asks_for(entry, age(entry)));
+        let found = newest_first.filter(|entry| is_match(query, entry, age(entry)));
         let mut entries = Vec::from_iter(found.take(query.limit as usize).cloned());
         entries.reverse();
         Ok(entries)
@@ -66,7 +81,8 @@ impl History for Connection {
             let entries = &self.lock_if_reachable()?.tables.history.entries;
             let query = Query::last(key, ends);
             let matching = entries.iter().filter(|entry| {
-                span.contains(entry.ended_at.unwrap_or(0)) && query.asks_for(entry, Duration::ZERO)
+                span.contains(entry.ended_at.unwrap_or(0))
+                    && is_match(&query, entry, Duration::ZERO)
             });
             if span.backwards {
                 found.extend(matching.rev().take(limit as usize).cloned());

@@ -479,7 +479,7 @@ pub(crate) fn sort_direction(span: Span) -> &'static str {
     if span.backwards { "DESC" } else { "ASC" }
 }
 
-/// Matches entries by their ending, like [`Query::asks_for`].
+/// Matches entries by their ending, like [`Entry::succeeded`] and [`Entry::is_failure`].
 pub(crate) fn ending_filter_sql(ends: Ends) -> String {
     // A stored format: this text marks the successes in existing histories, so it cannot change.
     let accepted = Entry::ACCEPTED;
