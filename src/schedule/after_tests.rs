@@ -212,6 +212,27 @@ fn a_follower_is_excused_while_its_hosts_wait_for_a_leader_that_is_on_its_way() 
 }
 
 #[test]
+fn a_follower_is_excused_while_its_leader_runs_for_a_due_time_that_a_long_run_has_covered() {
+    let mut follower = TestKey::default();
+    follower.arrive(&copy("web-1", 150, Leaders::default()));
+    let is_excused = |dump: &TestKey, run: Holder, minute| {
+        leaders(&[named("dump", dump, minute)], &[run]).excuse_delay_of(&follower.state(minute))
+    };
+
+    let mut dump = TestKey::default();
+    dump.check_in(&hourly(60), Stage::Granted(Token(1)), 60);
+    dump.check_out(&lease(1, 80), 0, &hourly(60), 140);
+    let answer = dump.check_in(&hourly(120), Stage::Granted(Token(2)), 140);
+    assert_eq!(answer.skip_reason, None);
+    assert!(is_excused(&dump, lease(2, 30), 170));
+
+    // This run is for a later due time than the follower's.
+    dump.check_out(&lease(2, 35), 0, &hourly(120), 175);
+    dump.check_in(&hourly(180), Stage::Granted(Token(3)), 180);
+    assert!(!is_excused(&dump, lease(3, 0), 180));
+}
+
+#[test]
 fn a_chain_has_each_job_once_and_after_its_leaders() {
     let job = TestKey::with_successes(&[60]);
     let jobs = [("a", &[][..]), ("b", &["a"]), ("c", &["b", "a", "gone"])].map(|(name, after)| {

@@ -138,9 +138,17 @@ impl Leader {
     /// Only a due time up to the follower's own counts, or a frequent leader would excuse it all day.
     fn is_on_its_way(&self, due: StoreTime) -> bool {
         let job = &self.job;
+        let runs_as_usual = job.progress.running.is_some() && !job.progress.has_run_too_long;
         if job.first_open_due_time() <= due {
-            let runs_as_usual = job.progress.running.is_some() && !job.progress.has_run_too_long;
             return runs_as_usual || self.rows.iter().any(Holder::is_maintenance);
+        }
+
+        // It may run for a due time that is no longer open: one that a long run has covered, or by `rerun --force`.
+        let is_awaited = |run: Run| {
+            run.end == RecordedRunState::Unrecorded && run.due.taken_as_store_time() <= due
+        };
+        if runs_as_usual && job.last_run().is_some_and(is_awaited) {
+            return true;
         }
 
         let was_awaited = (job.done.due).is_some_and(|own| own.taken_as_store_time() <= due);
