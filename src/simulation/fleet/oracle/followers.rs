@@ -74,7 +74,7 @@ fn has_missed_its_turn(truth: &Truth<'_>, start: &Start) -> bool {
         return false;
     }
 
-    let end_of_wait = start.due + truth.job.wait.unwrap_or(truth.job.period / 2);
+    let end_of_wait = end_of_wait(truth, start.due);
     let chance = end_of_wait - TIME_TO_NOTICE..end_of_wait;
     let wait = start.due..end_of_wait;
     let mut downtimes = truth.log.downtimes.iter();
@@ -105,4 +105,27 @@ pub(super) fn are_leaders_ready(
             && !resolutions.any(|it| (last.life.end..span.end).contains(&it.at))
             && obstacle(leader, host, due, span.end).is_none()
     })
+}
+
+/// docs/reference/run-schedules.md#jobs-that-follow-others: while the hosts wait, the job is not overdue if one before
+/// it is running, is paused, or has succeeded within the last minute.
+pub(super) fn may_await_leader(truth: &Truth<'_>, due: i64, now: i64) -> bool {
+    now <= end_of_wait(truth, due) && leaders(truth).iter().any(|it| is_on_its_way(it, now))
+}
+
+fn is_on_its_way(leader: &Truth<'_>, now: i64) -> bool {
+    // A host that has died looks alive until its lease has expired.
+    let may_look_alive = |run: &&Run| {
+        !run.is_recorded && overlap(&run.life, &(now - leader.job.effective_ttl()..now))
+    };
+    let mut successes = leader.successes();
+    leader.run_at(now).is_some()
+        || leader.runs.iter().any(may_look_alive)
+        || leader.has_maintenance_in(now..now)
+        || successes.any(|run| (now - MINUTE..=now).contains(&run.reported_at))
+        || leaders(leader).iter().any(|it| is_on_its_way(it, now))
+}
+
+fn end_of_wait(truth: &Truth<'_>, due: i64) -> i64 {
+    due + truth.job.wait.unwrap_or(truth.job.period / 2)
 }
