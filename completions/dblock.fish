@@ -382,9 +382,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defau
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l wait -d 'Then wait until no job holds the keys any more; after D, exit with 75 but keep the block' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l wait -d 'Then wait until no job holds the keys any more; after D, exit with 75, and keep the block unless there is a command' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Same as the KEY argument' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run, or 2h into a command' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to anyone who requests the key' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l config -d 'Read this configuration file instead of the default ones' -r -F

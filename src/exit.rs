@@ -100,7 +100,7 @@ pub const TABLE: &[Row] = &[
          --tries or --at-most-once allowed no further run, or that the deadline set by --wait had \
          passed. Use --busy-exit to change this status. With --once, this status means that the \
          job is not done yet. For 'dblock resolve', it means that the job is running. For 'dblock \
-         block --wait', it means that a job still holds a key",
+         block --wait', it means that a job still holds a key, or that another command has paused one",
     ),
     row(
         Status::Lost,

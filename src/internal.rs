@@ -31,6 +31,7 @@ pub mod lock {
     pub use crate::lock::grant::Ttl;
     pub use crate::lock::history::{Cause, Ending, Ends, HOUR, Query, Skip, Skips};
     pub use crate::lock::key::KEY_MAX_BYTES;
+    pub use crate::lock::pause::{PAUSE_TTL, PauseChange, Pauser};
     pub use crate::lock::request::{Request, Terms, slot_of};
     pub use crate::lock::row::{Now, Row};
     pub use crate::lock::slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};

@@ -15,6 +15,7 @@ use crate::support::redis::Redis;
 use crate::support::store::TestStore;
 use crate::support::zookeeper::ZooKeeper;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE};
+use crate::turns::{self, Program};
 
 const LATENCY: Duration = Duration::from_millis(20);
 
@@ -25,6 +26,7 @@ const STATUS: &str = "status";
 const DECLARE: &str = "crontab --declare --format user jobs";
 const BLOCK: &str = "block --match job-* --for 2h";
 const UNBLOCK: &str = "unblock --match job-*";
+const PAUSE: &str = "block --match * --wait 1m --quiet -- true";
 const RELEASE_HOST: &str = "force-release --host HOST --yes";
 
 /// How many locks a host holds when it is released, however many jobs the fleet has.
@@ -135,6 +137,42 @@ fn measure_with(report: &mut Report, jobs: u32) {
     }
 }
 
+/// Compares a pause during a command with a block and an unblock.
+pub(crate) fn measure_pause(report: &mut Report) {
+    const JOBS: u32 = 500;
+    const TURNS: u32 = 9;
+
+    let (mariadb, redis) = (TestStore::on_server(), Redis::start(&[]));
+    for store in [
+        Subject::without_proxy("MariaDB", mariadb.url()),
+        Subject::without_proxy("Redis", redis.url(0)),
+    ] {
+        store.declare(JOBS, &half_a_day_from_now());
+        let store = &store;
+        let lines = [
+            PAUSE.to_owned(),
+            format!("{BLOCK} --quiet"),
+            format!("{UNBLOCK} --quiet"),
+        ];
+        let programs = lines.map(|line| Box::new(move |_| store.dblock(&line)) as Program<'_>);
+
+        let taken = turns::take(programs.into(), TURNS);
+        let (pause, by_hand) = (taken[0].median(), taken[1].median() + taken[2].median());
+        report.row(
+            &format!("a pause of {JOBS} jobs / block and unblock, {}", store.name),
+            Goal::Times(1.3),
+            &format!("{pause:.0} ms / {by_hand:.0} ms"),
+            pause / by_hand,
+        );
+    }
+}
+
+/// Returns the fields of a daily job that does not fall due during the benchmark.
+fn half_a_day_from_now() -> String {
+    let hour = (jiff::Timestamp::now().as_second() / 3600 + 12) % 24;
+    format!("0 {hour} * * *")
+}
+
 fn set_latency(stores: &[Subject], latency: Duration) {
     for proxy in stores.iter().flat_map(|store| &store.proxy) {
         proxy.delay_answers(latency);
@@ -217,9 +255,18 @@ impl Subject {
         }
     }
 
+    fn without_proxy(name: &'static str, url: String) -> Self {
+        Self {
+            name,
+            files: TestStore::embedded(),
+            url,
+            proxy: None,
+            table_prefix: None,
+        }
+    }
+
     fn time_healthy(&self, jobs: u32) -> Vec<Cost> {
-        let in_half_a_day = (jiff::Timestamp::now().as_second() / 3600 + 12) % 24;
-        self.write_crontab(jobs, &format!("0 {in_half_a_day} * * *"));
+        self.write_crontab(jobs, &half_a_day_from_now());
         let host = nix::unistd::gethostname().expect("a host name");
         let mut owner = String::new();
         let mut costs = Vec::new();

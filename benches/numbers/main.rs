@@ -63,6 +63,7 @@ const GROUPS: &[Group] = &[
     ("waiters", statements::many_waiters),
     ("standby", standby::measure),
     ("commands", commands::measure),
+    ("pause", commands::measure_pause),
 ];
 
 fn main() -> ExitCode {

@@ -20,6 +20,9 @@ const TAKEOVER_WINDOW: Duration = Duration::from_secs(60);
 /// due time.
 const NEXT_START_WAIT_MAX: Duration = Duration::from_secs(5 * 60);
 
+/// How long `dblock block -- COMMAND` may pause a job before that is announced.
+const SILENT_PAUSE: Duration = Duration::from_secs(15 * 60);
+
 pub(super) enum KeyCondition {
     /// The key has trouble that is worth an alert.
     Firing(Alert),
@@ -81,7 +84,11 @@ impl KeyCondition {
             return Self::Undecided;
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
-            return Self::Paused(maintenance_alert(planned, facts, causes));
+            let alert = maintenance_alert(planned, facts, causes);
+            if alert.severity == AlertSeverity::Info && is_in_short_pause(facts) {
+                return Self::Undecided;
+            }
+            return Self::Paused(alert);
         }
 
         let mut restated = match causes.outage.filter(|outage| outage.inhibits(kind, facts)) {
@@ -175,6 +182,12 @@ fn may_recover_from_failure(facts: Facts<'_>) -> bool {
     let may_run_again = facts.host_of_at_most_once_run().is_none();
     let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
     may_run_again && (may_recover_within_grace || may_be_taken_over)
+}
+
+fn is_in_short_pause(facts: Facts<'_>) -> bool {
+    facts
+        .oldest_row(Holder::is_pause)
+        .is_some_and(|pause| pause.held < SILENT_PAUSE)
 }
 
 fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -> Alert {

@@ -85,6 +85,15 @@ fn a_first_recovery_is_sent_at_once_and_a_second_after_a_stable_time() {
 }
 
 #[test]
+fn a_commands_pause_is_announced_only_after_15_minutes_but_hides_no_failure() {
+    let sent = |events| Recipient::default().after(5, events);
+    assert_eq!(sent("daily, ok 3d, deploying 14m"), "");
+    assert_eq!(sent("daily, ok 3d, deploying 15m"), "BLOCKED Info");
+    assert_eq!(sent("daily, ok 3d, paused 1m"), "BLOCKED Info");
+    assert!(sent("daily, ok 3d, failed 1h, deploying 1m").ends_with("Critical"));
+}
+
+#[test]
 fn alternating_diagnoses_stop_being_sent_but_a_new_one_is_sent() {
     let mut recipient = Recipient::default();
     let sent =

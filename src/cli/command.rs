@@ -87,6 +87,10 @@ pub(crate) enum Invocation {
     /// reason, until 'dblock unblock' or the end of --for. Run it again to change
     /// the reason or the duration. A block with --for is planned maintenance, for which
     /// 'dblock alert' doesn't page anyone.
+    ///
+    /// With a command, it pauses the jobs, waits for their runs to end, runs the command, and
+    /// resumes them however it ends. If its host dies, the pause ends within five minutes.
+    /// It exits with the command's status, or with 75 if the wait runs out.
     Block(WithPattern<BlockOptions>),
     /// Let a blocked job start again
     Unblock(WithPattern<KeyOnlyArgs>),

@@ -1,5 +1,6 @@
 //! Arguments of the operators' commands, from `force-release` to `completions`.
 
+use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
@@ -53,7 +54,7 @@ impl ForceReleaseArgs {
 pub(crate) struct BlockArgs {
     #[command(flatten)]
     pub key: KeyArgs,
-    /// End the block after D; default: when 'dblock unblock' is run
+    /// End the block after D; default: when 'dblock unblock' is run, or 2h into a command
     #[arg(long = "for", value_name = "D", value_parser = parse_up_to_a_year)]
     pub length: Option<Duration>,
     /// Reason, shown to anyone who requests the key
@@ -65,17 +66,20 @@ pub(crate) struct BlockArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct BlockOptions {
-    /// Then wait until no job holds the keys any more; after D, exit with 75 but keep the block
+    /// Then wait until no job holds the keys any more; after D, exit with 75, and keep the block unless there is a command
     #[arg(long, value_name = "D", value_parser = parse_up_to_a_month, display_order = 4)]
     pub wait: Option<Duration>,
     #[command(flatten)]
     pub block: BlockArgs,
+    /// Run this command after the wait, and unblock the keys when it ends
+    #[arg(last = true, index = 2, value_name = "COMMAND", requires = "wait", help_heading = None)]
+    pub command: Vec<OsString>,
 }
 
 // The arguments of a command that takes patterns in place of its key. A doc comment would replace
 // the help text of that command.
 #[derive(Debug, Args)]
-#[command(mut_arg("key", |key| key.required_unless_present_any(["match", "except"])))]
+#[command(mut_arg("key", |key| key.index(1).required_unless_present_any(["match", "except"])))]
 #[command(mut_arg("match", |patterns| patterns
     .help("Instead of KEY, all known keys that match; * matches any text, and ? any character; may be repeated")
     .conflicts_with_all(["key", "key_option"])))]

@@ -244,6 +244,25 @@ pub(crate) fn outer_leases() -> Result<Vec<OuterLease>, ConfigError> {
     Ok(outers)
 }
 
+/// The variable with the owner ids of the enclosing pauses, separated by spaces.
+const PAUSES: &str = "DBLOCK_PAUSES";
+
+/// Returns the owner id of each `dblock block` whose command this process is part of.
+pub(crate) fn enclosing_pauses() -> Vec<Owner> {
+    let text = variable(PAUSES).unwrap_or_default();
+    text.to_string_lossy()
+        .split(' ')
+        .flat_map(str::parse)
+        .collect()
+}
+
+/// Returns the variable for the command of a pause.
+pub(crate) fn pause_variable(own: &Owner) -> (String, String) {
+    let enclosing = enclosing_pauses();
+    let ids: Vec<_> = enclosing.iter().chain([own]).map(Owner::as_str).collect();
+    (PAUSES.to_owned(), ids.join(" "))
+}
+
 /// Returns the TTL of the innermost run that encloses this process. A run that is over does not
 /// count, although a daemon that it has started still has its variables.
 pub(crate) fn enclosing_ttl() -> Option<Duration> {

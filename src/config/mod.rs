@@ -46,8 +46,9 @@ mod store_choice;
 mod withheld_url;
 
 pub(crate) use caller::{
-    claimant, command_for_job_id, enclosing_ttl, is_command_recorded_unchanged,
-    machine_fingerprint, outer_leases, person, surrounding_lease, working_directory,
+    claimant, command_for_job_id, enclosing_pauses, enclosing_ttl, is_command_recorded_unchanged,
+    machine_fingerprint, outer_leases, pause_variable, person, surrounding_lease,
+    working_directory,
 };
 pub(crate) use command_lints::{check_invisible_character, command_line_lints};
 pub(crate) use defaults::{has_default, turns_on, with_defaults};

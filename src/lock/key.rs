@@ -75,6 +75,12 @@ impl Key {
         Self(format!("{TRIAL_PREFIX}{}", uuid::Uuid::new_v4()))
     }
 
+    /// Returns the key under which one command at a time places its pause. It has the form of a test
+    /// lease's key, so no version shows or reports a lease that is left there.
+    pub(crate) fn for_placing_pauses() -> Self {
+        Self(format!("{TRIAL_PREFIX}{}", uuid::Uuid::nil()))
+    }
+
     /// Returns whether this is the key of a test lease. An outage can leave one behind, which says
     /// nothing about any job or host.
     pub(crate) fn is_for_trial(&self) -> bool {

@@ -235,12 +235,19 @@ pub(crate) fn explain_busy(key: &Key, holders: &[Holder]) -> String {
             )
         }
         State::Blocked if row.has_no_end() => format!("has been blocked {by}"),
+        State::Blocked if row.is_pause() => format!("has been paused {by}, until a command ends"),
         State::Blocked => {
             format!("has been blocked {by}, and will stay blocked for another {left}")
         }
     };
 
     format!("\"{key}\" {state}{note}")
+}
+
+/// Says why `dblock rerun` does not wait for the pause of a command.
+pub(crate) fn explain_rerun_in_pause(pause: &Holder) -> String {
+    let obstacle = explain_busy(&pause.grant.key, std::slice::from_ref(pause));
+    format!("{obstacle}; try again after that")
 }
 
 fn describe_lease_health(row: &Holder) -> String {
@@ -356,8 +363,11 @@ pub(crate) fn note_suffix(who: &Claimant) -> String {
     }
 }
 
-/// Returns the time of day at which a row's state ends.
+/// Returns the time of day at which a row's state ends. A pause has none, because it is renewed.
 pub(crate) fn format_end_time(row: &Holder, now: HostTime) -> String {
+    if row.is_pause() {
+        return "a command ends".to_owned();
+    }
     format_time_with_zone(now + row.remaining, now)
 }
 

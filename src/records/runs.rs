@@ -92,6 +92,9 @@ pub(crate) struct BegunRun {
 pub(crate) struct StartId(i64);
 
 impl StartId {
+    /// Stands in for the reporter of a pause, which no invocation is to report.
+    pub(crate) const PAUSE: Self = Self(i64::MAX);
+
     pub(crate) fn new(number: i64, may_overlap: bool) -> Self {
         let number = number.abs();
         Self(if may_overlap { -1 - number } else { number })

@@ -12,14 +12,25 @@
 
 use super::decision::due::{MINUTE, ScheduledStart, distance};
 use crate::lock::{Holder, State};
-use crate::records::Job;
 use crate::records::coverage::Maintenance;
+use crate::records::{Job, StartId};
 use crate::system::moment::StoreTime;
 
 impl Job {
     /// Stores the window as `holders`, the key's leases and blocks, now show it.
     pub(crate) fn note_block(&mut self, holders: &[Holder]) {
         self.coverage.maintenance = self.updated_maintenance(holders);
+    }
+
+    /// Like [`Self::note_block`], but the window follows each renewal of a pause. Once the two ends were a
+    /// minute apart, version 0.6.0 would take the pause for a new block, and mail it.
+    pub(crate) fn note_pause(&mut self, holders: &[Holder]) {
+        self.note_block(holders);
+        if let Some(pause) = holders.iter().find(|row| row.is_pause())
+            && let Some(window) = &mut self.coverage.maintenance
+        {
+            window.until = self.now + pause.remaining;
+        }
     }
 
     /// Extends the window back to a due time whose first invocation came late, but within the
@@ -81,8 +92,12 @@ impl Job {
         };
 
         let until = self.now + block.remaining;
-        let is_same_block = known
-            .is_some_and(|known| known.until > self.now && distance(known.until, until) < MINUTE);
+        let is_same_block = known.is_some_and(|known| {
+            let was_pause = known.reporter == Some(StartId::PAUSE);
+            was_pause == block.is_pause()
+                && known.until > self.now
+                && distance(known.until, until) < MINUTE
+        });
         if is_same_block {
             return known;
         }
@@ -97,7 +112,7 @@ impl Job {
         let mut maintenance = Maintenance {
             from,
             until,
-            reporter: None,
+            reporter: block.is_pause().then_some(StartId::PAUSE),
         };
         if let Some(failed_at) = self.failed_at() {
             maintenance.start_after_failure(failed_at);
@@ -194,8 +209,8 @@ impl Maintenance {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::{Claimant, Token, rules};
-    use crate::records::StartId;
+    use crate::lock::{Claimant, Owner, PAUSE_TTL, PauseChange, Pauser, Token, rules};
+    use crate::records::change_job;
     use crate::schedule::fixtures::{TestKey, at, hourly, interval, key_name, lease, now};
     use crate::schedule::{MissKind, Stage};
 
@@ -238,6 +253,27 @@ mod tests {
         key.run(&hourly(3600), 0);
         block(&mut key, 3610, None);
         assert!(!is_silent(&mut key, 3660));
+    }
+
+    #[test]
+    fn no_invocation_reports_a_pause_but_one_reports_the_block_that_replaces_it() {
+        let mut key = TestKey::with_successes(&[60]);
+        let by = Pauser {
+            owner: Owner::generate(),
+            claimant: Claimant::default(),
+        };
+        PauseChange::Place.apply(&mut key.rows, &key_name(), &by, Token(9), now(118));
+        assert!(is_silent(&mut key, 120));
+
+        let renewal = PauseChange::Extend(PAUSE_TTL);
+        renewal.apply(&mut key.rows, &key_name(), &by, Token(9), now(121));
+        change_job(&mut key.rows, &key_name(), now(121), Job::note_pause);
+        let window = key.state(121).coverage.maintenance.expect("a window");
+        assert_eq!((window.from, window.until), (at(118), at(126)));
+        assert!(is_silent(&mut key, 121));
+
+        block(&mut key, 121, Some(5));
+        assert!(!is_silent(&mut key, 122));
     }
 
     #[test]

@@ -12,8 +12,8 @@ use super::queue::QueueStep;
 use super::{Acquired, End, Page, Place, Released, Renewed, Result, Revive, WAITER_FORGOTTEN};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, Token, Ttl, Waiter,
-    millis, rules,
+    Claimant, Entry, Grant, Holder, Key, Now, Owner, PauseChange, Pauser, Request, Revocation, Row,
+    Token, Ttl, Waiter, millis, rules,
 };
 use crate::records::{self, Mark};
 use crate::store::Declarations;
@@ -134,6 +134,14 @@ impl<A: Access> Locks for MemoryStore<A> {
             memory.apply(key, |rows, now| {
                 rules::block(rows, key, duration, by, token, now)
             })
+        })
+    }
+
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        let mut memory = self.0.lock();
+        keys.iter().try_for_each(|key| {
+            let token = memory.next_token();
+            memory.apply(key, |rows, now| change.apply(rows, key, by, token, now))
         })
     }
 

@@ -127,6 +127,7 @@ mod commands {
     mod alert_channels;
     mod alert_without_writes;
     mod block;
+    mod block_with_command;
     mod check;
     mod completions;
     mod crontab;

@@ -4,7 +4,6 @@
 //! delivers the messages and records the delivery.
 
 mod files;
-mod ledger_lock;
 mod recipient;
 mod unmatched;
 
@@ -14,7 +13,6 @@ use std::time::Duration;
 use anyhow::Error;
 
 use self::files::{MemoryFile, OutageMark};
-use self::ledger_lock::LedgerLock;
 use self::recipient::{Recipient, Undelivered};
 use self::unmatched::UnmatchedPatterns;
 use super::listing::{
@@ -22,6 +20,7 @@ use super::listing::{
 };
 use super::session::{FEW_KEYS, Session};
 use super::shared::batches::for_each_batch;
+use super::shared::short_lease::ShortLease;
 use crate::alert::{
     AlertReport, Effects, HostMemory, KeyUpdate, Reading, Round, RoundPlan, StoredLedger,
 };
@@ -108,7 +107,7 @@ struct Host {
     /// `None` if the settings are broken, because the file is named after the store.
     memory_file: Option<MemoryFile>,
     unmatched: UnmatchedPatterns,
-    lock: Option<LedgerLock>,
+    lock: Option<ShortLease>,
     started: Tick,
     /// Whether another host has notified the recipient since this one started.
     was_overtaken: bool,
@@ -205,7 +204,12 @@ impl Host {
             && (round.needs_lock(changes) || !self.session.rows(&ledger_key)?.is_empty())
         {
             let deadline = self.started + TIMEOUT;
-            let lock = LedgerLock::take(&ledger_key, self.session.settings()?, deadline)?;
+            let lock = ShortLease::take(
+                &ledger_key,
+                "dblock alert",
+                self.session.settings()?,
+                deadline,
+            )?;
 
             let current = self.read_ledger()?;
             let schedules = self.read_schedules(&Vec::from_iter(changes.keys_to_read_again()))?;
@@ -356,7 +360,7 @@ impl Host {
 }
 
 /// Renews the ledger's lock, if this host holds it and a renewal is due.
-fn renew_lock_if_due(lock: &mut Option<LedgerLock>) {
+fn renew_lock_if_due(lock: &mut Option<ShortLease>) {
     if let Some(lock) = lock {
         lock.renew_if_due();
     }

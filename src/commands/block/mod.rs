@@ -1,50 +1,34 @@
 //! `dblock block` and `unblock`: stop and resume the grants of a key, or of all that match a pattern.
 
+mod changes;
+mod known_keys;
+pub(super) mod pause;
 mod put_off;
 mod wait;
 
-use std::ffi::OsString;
 use std::slice;
 use std::time::Duration;
 
 use anyhow::Error;
 
-use super::listing::{
-    FormerKeys, KeyPatterns, RowFilter, did_you_mean, find_similar_key, for_each_row, is_unknown,
-    read_overview,
-};
+use self::changes::{PATTERN_COMMAND, operator, print_keys_in_state, record_change};
+use self::known_keys::{read_known_keys, unknown_key_hint};
+use super::listing::{KeyPatterns, RowFilter, did_you_mean, for_each_row, is_unknown};
 use super::session::{Session, required_key};
 use super::shared::batches::for_each_batch;
-use super::shared::operator_entries;
 use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
-use crate::config;
 use crate::crontab;
 use crate::exit::{Exit, Status};
 use crate::health::Overview;
-use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
 use crate::output::sentences::{format_end_time, note_suffix, user_at_host};
-use crate::output::text::list_first_names;
 use crate::output::{self, Console, Suggester, command_for_key};
-use crate::problem::problem;
-use crate::records::{Job, Ledger, Service, change_job};
-use crate::store::StoreError;
-
-/// The command that is stored with the blocks of `--match`. A block that was set by name has none,
-/// and neither has any block of version 0.2.11 or older.
-const PATTERN_COMMAND: [&str; 3] = ["dblock", "block", "--match"];
-
-/// Describes who blocks or unblocks. Without a terminal that is a script, such as a deployment, which
-/// only inherits the name of whoever started its service.
-fn operator(command: &[OsString], reason: Option<String>) -> Claimant {
-    if output::is_interactive() {
-        config::person(command, reason)
-    } else {
-        config::claimant(command, reason)
-    }
-}
+use crate::records::Ledger;
 
 pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> Result<Exit, Error> {
+    if !args.rest.command.is_empty() {
+        return pause::run_command(session, args);
+    }
     if !args.patterns.is_empty() {
         return block_all(session, &KeyPatterns::new(&args.patterns), &args.rest);
     }
@@ -143,14 +127,7 @@ fn block_all(
     let args = &options.block;
     let console = session.console;
 
-    let mut filter = RowFilter::matching(patterns);
-    filter.former_keys = FormerKeys::All;
-    let overview = read_overview(&mut session, &filter)?;
-    if let Some(unread) = &overview.unread {
-        // Jobs that appear only in the history would stay unblocked, and run during the maintenance.
-        return Err(StoreError::Unavailable(problem!("cannot read {unread}")).into());
-    }
-
+    let overview = read_known_keys(&mut session, patterns)?;
     let mut keys = overview.keys();
     keys.retain(|key| !Ledger::is_key(key));
     if keys.is_empty() {
@@ -209,17 +186,18 @@ fn block_all(
     }
 }
 
-/// Returns whether a key's rows include a block that has no end, or that outlasts `length`.
+/// Returns whether a key's rows include a block that has no end, or that outlasts `length`. The
+/// pause of a command does not count, because it may end at any moment.
 fn has_longer_block(rows: &[Holder], duration: Option<Duration>) -> bool {
     rows.iter()
-        .filter(|row| row.kind == Kind::Block)
+        .filter(|row| row.kind == Kind::Block && !row.is_pause())
         .any(|block| block.has_no_end() || duration.is_some_and(|length| block.remaining > length))
 }
 
 /// Names each pause whose block has been replaced, because `unblock --match` will now end it.
 fn warn_of_replaced_pauses(console: Console, before: &Overview, blocked: &[Key]) {
     let rows = blocked.iter().flat_map(|key| before.rows_of(key));
-    for pause in rows.filter(|row| is_blocked_by_name(row)) {
+    for pause in rows.filter(|row| is_blocked_by_name(row) && !row.is_pause()) {
         console.warn(&format_args!(
             "\"{}\" was paused by {} until {}{}, and this block replaces that pause; to keep it, \
              block the key by name again before you run 'dblock unblock --match'",
@@ -317,45 +295,6 @@ fn unblock_keys(session: &mut Session, keys: &[Key]) -> Result<bool, Error> {
     let by = operator(&[], None);
     record_change(session, &unblocked, &by, "unblocked");
     Ok(true)
-}
-
-/// Updates the jobs' records and the history. Errors are ignored, because the change has already
-/// taken effect. A job's next start brings its records up to date.
-fn record_change(session: &mut Session, keys: &[Key], by: &Claimant, what: &str) {
-    let note_block = |key: &Key, rows: &mut Rows, now| {
-        Service::note_block(rows, now);
-        change_job(rows, key, now, Job::note_block);
-    };
-    session
-        .write_and_confirm(|store, _| store.amend_all(keys, &note_block))
-        .ok();
-    operator_entries::record_command(session, keys, by, what).ok();
-}
-
-/// Prints a line with the keys that are in some state, if there are any.
-fn print_keys_in_state(console: Console, state: &str, keys: &[impl ToString]) {
-    let count = match keys.len() {
-        0 => return,
-        1 => "1 key is".to_owned(),
-        count => format!("{count} keys are"),
-    };
-    console.notice(&format_args!("{count} {state}: {}", list_first_names(keys)));
-}
-
-/// Points out a key that no job is known to use, which may be misspelled.
-fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
-    if !is_unknown(session, key)? {
-        return Ok(String::new());
-    }
-
-    let mut text = "; however, no job is known to use this key".to_owned();
-    if key.as_str().contains(['*', '?']) {
-        text += " (a pattern needs --match)";
-    }
-    if let Some(other) = find_similar_key(session, key)? {
-        text += &format!("; did you mean {other}?");
-    }
-    Ok(text)
 }
 
 /// Describes a key's holders, which a block does not stop, and its waiters. Read errors are

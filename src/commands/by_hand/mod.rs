@@ -10,6 +10,7 @@ use anyhow::{Context, Error};
 use self::keeper::Keeper;
 use super::claim::Claim;
 use super::claim::nested::enclosing_lease;
+use super::claim::pause::refuse_if_paused;
 use super::claim::refusal::Refused;
 use super::session::Session;
 use crate::cli::{AcquireOptions, ReleaseArgs, RenewArgs};
@@ -44,6 +45,9 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         .map(|process| Keeper::fork(process, &claim, &mut claimant, args, settings, console))
         .transpose()?;
     if let Err(refused) = enclosing_lease(&claim, false, Some(settings), &config::outer_leases()?) {
+        return Ok(refused.print(console));
+    }
+    if let Err(refused) = refuse_if_paused(&claim, settings) {
         return Ok(refused.print(console));
     }
 

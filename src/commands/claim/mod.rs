@@ -1,6 +1,7 @@
 //! The lock that `run` or `acquire` asks for, and the messages while they wait for it.
 
 pub(super) mod nested;
+pub(super) mod pause;
 pub(super) mod probe;
 pub(super) mod refusal;
 pub(super) mod shortened_key;
@@ -21,7 +22,9 @@ use crate::lease::call::Call;
 use crate::lease::events::{ConnectMode, Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_in_turns};
 use crate::lease::turns::Turns;
-use crate::lock::{Cause, Claimant, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl, slot_of};
+use crate::lock::{
+    Cause, Claimant, Holder, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl, slot_of,
+};
 use crate::output::{self, Console, sentences};
 use crate::problem::Advice;
 use crate::records::Condition;
@@ -53,6 +56,7 @@ pub(super) struct Claim {
     pub note: Option<String>,
     pub busy_exit: u8,
     pub is_service: bool,
+    pub is_rerun: bool,
     reliance: Reliance,
     queues: bool,
     has_wait_option: bool,
@@ -92,6 +96,7 @@ impl Claim {
             note: args.note.clone(),
             busy_exit: args.busy_exit,
             is_service: false,
+            is_rerun: false,
             reliance: Reliance::Lease,
             queues: args.wake == WakeArg::Auto,
             has_wait_option: args.no_wait || args.wait.is_some(),
@@ -193,6 +198,7 @@ impl Claim {
             is_standby: self.is_service,
             announced_holders: Vec::new(),
             is_manual: start.is_some_and(|start| start.trigger.is_manual()),
+            is_rerun: self.is_rerun,
             is_watched: console.shows_waiting_to_a_person(),
             probe: BlockerProbe::new(settings),
             on_outage,
@@ -292,6 +298,7 @@ struct WaitingCommand<'a, 'start> {
     announced_holders: Vec<Owner>,
     /// Whether a person started this scheduled job by hand, and must be told at once why it waits.
     is_manual: bool,
+    is_rerun: bool,
     is_watched: bool,
     probe: BlockerProbe<'a>,
     on_outage: Option<OnOutage<'start>>,
@@ -366,14 +373,20 @@ impl WaitingCommand<'_, '_> {
             sentences::explain_busy_as_last_seen(self.key, machine.holders(), ago)
         };
 
-        let line = sentences::with_queue_position(&obstacle, machine.place());
-        match self.remind_at {
-            Some(_) => format!(
-                "{line} ({} so far)",
+        let mut line = sentences::with_queue_position(&obstacle, machine.place());
+        if self.remind_at.is_some() {
+            line += &format!(
+                " ({} so far)",
                 output::format_duration(now - machine.started())
-            ),
-            None => line,
+            );
         }
+
+        let is_block = |row: &Holder| row.kind == Kind::Block && !row.is_settling();
+        if self.is_rerun && machine.holders().iter().any(is_block) {
+            let unblock = output::command_for_key("unblock", self.key);
+            line += &format!("; to let the job run now, use '{unblock}'");
+        }
+        line
     }
 }
 

@@ -13,7 +13,8 @@ pub(super) use self::filter::{Purpose, RowFilter};
 pub(super) use self::former_keys::{FormerKeys, for_each_batch_of_keys, keys_in_use};
 pub(super) use self::patterns::{KeyPatterns, PatternSet};
 pub(super) use self::reader::{
-    read_outputs, read_overview, read_overview_with_output, read_overview_without_history,
+    read_lock_table, read_outputs, read_overview, read_overview_with_output,
+    read_overview_without_history,
 };
 pub(super) use self::rows::{for_each_row, waiters};
 pub(super) use self::runs::{is_by_other_command, last_success, read_runs};

@@ -110,7 +110,10 @@ pub(in crate::commands) fn read_overview_without_history(
 }
 
 /// Reads the rows, the schedules and the services. A key is judged by all of its rows, even those that are not shown.
-fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
+pub(in crate::commands) fn read_lock_table(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<Overview, Error> {
     let mut rows = Vec::new();
     for_each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
 

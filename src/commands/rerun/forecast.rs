@@ -16,6 +16,7 @@ use crate::crontab::KeyedEntry;
 use crate::exit::{Exit, Status};
 use crate::lease::call::read_leaders;
 use crate::lock::Key;
+use crate::output::sentences::explain_rerun_in_pause;
 use crate::output::{self, Console};
 use crate::records::{Job, StartId};
 use crate::schedule::{RerunOptions, RunPolicy, SkipReason, Trigger};
@@ -24,6 +25,8 @@ use crate::system::moment::{HostTime, StoreTime};
 #[derive(Serialize, Deserialize)]
 pub(super) struct Forecast {
     obstacle: Option<Obstacle>,
+    /// Why no rerun starts at all, if a command has paused the key.
+    pause: Option<String>,
     /// Whether the entry, the settings or the stored job have `--at-most-once`.
     is_at_most_once: bool,
     /// Whether the store has the job, or `None` if it could not be asked.
@@ -46,6 +49,7 @@ impl Forecast {
     pub(super) fn without_store(entry: &KeyedEntry) -> Self {
         Self {
             obstacle: None,
+            pause: None,
             is_at_most_once: entry.is_at_most_once,
             is_known: None,
             declared_since: None,
@@ -86,9 +90,14 @@ impl Forecast {
         };
         let declared = session.ask(|store| store.declarations(Some(key)))?;
         let job = declared.schedules.first();
+        let rows = session.rows(key)?;
 
         let mut forecast = Self {
             obstacle: None,
+            pause: rows
+                .iter()
+                .find(|row| row.is_pause())
+                .map(explain_rerun_in_pause),
             is_at_most_once: policy.at_most_once || job.is_some_and(Job::is_at_most_once),
             is_known: Some(job.is_some()),
             declared_since: job.and_then(|job| job.times.declared_since()),
@@ -104,7 +113,6 @@ impl Forecast {
         start.identity.host = config::claimant(&[], None).host;
         start.admission.leaders = session.ask(|store| read_leaders(store, &entry.after))?;
 
-        let rows = session.rows(key)?;
         if let Some((start, reason)) = job.forecast_rerun(start, &rows) {
             // A rerun doesn't wait for a leader.
             let is_final = reason.is_final() || matches!(reason, SkipReason::HeldBack(_));
@@ -118,6 +126,10 @@ impl Forecast {
             });
         }
         Ok(forecast)
+    }
+
+    pub(super) fn pause(&self) -> Option<&str> {
+        self.pause.as_deref()
     }
 
     pub(super) fn runs_nothing(&self) -> bool {

@@ -101,6 +101,10 @@ fn stop_before_line(
             Err(_) => {}
         }
     }
+    if let Some(pause) = forecast.pause().filter(|_| !args.dry_run) {
+        console.warn(&format_args!("nothing ran: {pause}"));
+        return Ok(Some(Status::Busy.into()));
+    }
     if protects_line && let Some(result) = forecast.result_without_a_run(options) {
         console.warn(&result.message);
         return Ok(Some(result.exit));

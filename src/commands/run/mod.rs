@@ -37,6 +37,7 @@ use self::spec::RunSpec;
 use self::variables::job_variables;
 use super::claim::ScheduledWait;
 use super::claim::nested::enclosing_lease;
+use super::claim::pause::refuse_if_paused;
 use super::claim::refusal::RefusalKind;
 use super::local::daily_mail::DailyMail;
 use super::session::Session;
@@ -91,6 +92,9 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let (Some(settings), Some(helpers)) = (settings, helpers) else {
         return Err(config::no_store_error().into());
     };
+    if let Err(refused) = refuse_if_paused(claim, settings) {
+        return Ok(epilogue.finish_refused(refused, None, Duration::ZERO, console, None));
+    }
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
     let store = settings.endpoint.as_ref();
     let mut mail = None;

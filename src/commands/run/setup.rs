@@ -9,6 +9,7 @@ use crate::commands::local::host;
 use crate::config::{self, Settings};
 use crate::job::capture::Capture;
 use crate::job::guard::Guard;
+use crate::job::job_control::JobControl;
 use crate::job::lease_file::LeaseFile;
 use crate::job::nesting::OuterLease;
 use crate::lease::events::{ConnectMode, Events};
@@ -83,7 +84,7 @@ impl Setup {
             terminal: Terminal::open(),
         };
 
-        // With a terminal, `Runner::orphan_job_group_if_ours_is_orphaned` decides this later, from the foreground group at job
+        // With a terminal, `JobControl::orphan_job_group_if_ours_is_orphaned` decides this later, from the foreground group at job
         // start.
         if setup.terminal.is_none() && terminal::is_orphaned() {
             setup.guard.orphan_job();
@@ -93,6 +94,13 @@ impl Setup {
             .confirm_ready_within(spec.claim.ttl.get())
             .context("cannot start the guard process")?;
         Ok(setup)
+    }
+
+    pub(super) fn job_control(&mut self) -> JobControl<'_> {
+        JobControl {
+            guard: &mut self.guard,
+            terminal: self.terminal.as_ref(),
+        }
     }
 }
 

@@ -3,8 +3,6 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use nix::unistd::getpgrp;
-
 use super::epilogue::Epilogue;
 use super::mail::RunMail;
 use crate::cli::{KillModeArg, LeftoversArg, RunOptions, StrayWord, TriggerArg};
@@ -251,14 +249,9 @@ impl RunSpec {
     }
 
     pub(super) fn job_spec(&self, inherited: Inherited) -> JobSpec {
-        let mut words = self.command.iter().cloned();
         JobSpec {
-            command: words.next().unwrap_or_default(),
-            arguments: words.collect(),
             remove: self.epilogue.hidden.to_vec(),
-            path: config::search_path(),
-            inherited,
-            heir_of: (!terminal::in_pipeline()).then(getpgrp),
+            ..JobSpec::new(&self.command, config::search_path(), inherited)
         }
     }
 }
@@ -293,6 +286,7 @@ fn claim_from(args: &RunOptions, ttl: Ttl, kill_after: Duration) -> Claim {
         .shared_if(args.shared)
         .service_if(args.service);
     claim.note = claim.note.or_else(|| note_of_run_by_hand(args));
+    claim.is_rerun = args.is_rerun();
     claim.ttl = ttl;
     claim.may_shorten_ttl = args.has_derived_ttl;
     claim.time_limit = args.timeout.map(|timeout| TimeLimit {

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches as _};
 
@@ -35,7 +36,9 @@ impl Parsed {
         mut definition: Command,
         args: &[OsString],
     ) -> Result<Self, clap::Error> {
-        let matches = definition.try_get_matches_from_mut(args)?;
+        let matches = definition.try_get_matches_from_mut(args).or_else(|error| {
+            parse_as_key_after_dashes(&mut definition, args).unwrap_or(Err(error))
+        })?;
 
         Ok(Self {
             invocation: Invocation::from_arg_matches(&matches)?,
@@ -88,6 +91,27 @@ impl Parsed {
             run.check(args)?;
         }
         Ok(self)
+    }
+}
+
+/// Parses `dblock block -- KEY`, in which clap takes the key for a command. Returns `None` for any other line.
+fn parse_as_key_after_dashes(
+    definition: &mut Command,
+    args: &[OsString],
+) -> Option<Result<ArgMatches, clap::Error>> {
+    let [before @ .., dashes, key] = args else {
+        return None;
+    };
+    if dashes != "--" || before.get(1)? != "block" {
+        return None;
+    }
+
+    let mut option = OsString::from("--key=");
+    option.push(key);
+    match definition.try_get_matches_from_mut(before.iter().chain([&option])) {
+        // The line has a key or a pattern already, so the word is a command after all.
+        Err(error) if error.kind() == ErrorKind::ArgumentConflict => None,
+        parsed => Some(parsed),
     }
 }
 

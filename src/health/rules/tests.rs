@@ -47,7 +47,7 @@ fn row(key: &str, state: State, held: u64, remaining: u64) -> Holder {
         acquired_at: None,
         held: seconds(held),
         remaining: seconds(remaining),
-        ttl: seconds(30),
+        ttl: seconds(if state == State::Blocked { 0 } else { 30 }),
         renewals: 1,
         revocation: None,
     }
@@ -175,6 +175,10 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
             "closing" => overview.rows.push(new(State::Closing, 60)),
             "done" => overview.rows.push(new(State::Done, 60)),
             "blocked" => overview.rows.push(new(State::Blocked, 1 << 40)),
+            "deploying" => overview.rows.push(Holder {
+                ttl: crate::lock::PAUSE_TTL,
+                ..new(State::Blocked, 290)
+            }),
             "paused" => overview.rows.push(new(State::Blocked, 3600)),
             run => {
                 let (ending, status) = match run {

@@ -10,14 +10,14 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::unistd::{Pid, getpid, tcsetpgrp};
+use nix::unistd::{Pid, getpgrp, getpid, tcsetpgrp};
 
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::job::witness::Witness;
 use crate::system::clock::{self, Tick};
 use crate::system::processes::Ended;
 use crate::system::signals::{self, Inherited};
-use crate::system::terminal::Terminal;
+use crate::system::terminal::{self, Terminal};
 use crate::system::{fork, origin};
 
 /// The command and environment of a job.
@@ -35,6 +35,21 @@ pub struct JobSpec {
     pub inherited: Inherited,
     /// If this process group is in the terminal's foreground, the job takes its place at startup.
     pub heir_of: Option<Pid>,
+}
+
+impl JobSpec {
+    /// Returns a job that inherits all variables, and the terminal unless it is in a pipeline.
+    pub(crate) fn new(words: &[OsString], path: Option<OsString>, inherited: Inherited) -> Self {
+        let mut words = words.iter().cloned();
+        Self {
+            command: words.next().unwrap_or_default(),
+            arguments: words.collect(),
+            remove: Vec::new(),
+            path,
+            inherited,
+            heir_of: (!terminal::in_pipeline()).then(getpgrp),
+        }
+    }
 }
 
 /// The child's error if it did not execute the job because the deadline has passed.

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Note, RunPlan, Survivors};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
+use crate::job::shell_signals::ShellSignals;
 use crate::lease::Loss;
 use crate::lease::call::Reply;
 use crate::lease::hold::{HeldLease, Renewal, StoreRequest};
@@ -54,8 +55,6 @@ const REPORT_SURVIVORS_AFTER: Duration = Duration::from_secs(1);
 const ABANDON_AFTER: Duration = Duration::from_secs(5);
 /// The guard's deadline for processes that are left running.
 const A_DAY: Duration = Duration::from_secs(86_400);
-/// How long a forwarded stop signal may take to stop the job.
-const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after the job's first process exits to report leftovers that still hold the lock.
 const REPORT_LEFTOVERS_AFTER: Duration = Duration::from_secs(5);
 /// How many attempts to record a success fail before the user is told that dblock keeps trying.
@@ -83,12 +82,7 @@ pub(crate) struct Supervisor {
     ended: Option<Ended>,
     /// When to report the processes that hold the lock.
     report_at: Option<Tick>,
-    /// Whether the terminal has stopped the job, and dblock with it.
-    suspended: bool,
-    /// The keyboard's signal that ended the job.
-    interrupted: Option<i32>,
-    /// When SIGTSTP last reached dblock itself.
-    stop_forwarded_at: Option<Tick>,
+    shell: ShellSignals,
     /// The signal that asked dblock to stop before the job was over.
     stopped_by: Option<Sig>,
     /// Whether a signal has asked dblock to stop, so that somebody waits for its exit.
@@ -116,9 +110,7 @@ impl Supervisor {
             timeout_at: None,
             ended: None,
             report_at: None,
-            suspended: false,
-            interrupted: None,
-            stop_forwarded_at: None,
+            shell: ShellSignals::default(),
             stopped_by: None,
             was_asked_to_stop: false,
             signal_for_the_rest: None,
@@ -159,7 +151,7 @@ impl Supervisor {
     /// Returns the number of the signal with which somebody has stopped the run, through dblock or
     /// from the keyboard.
     pub(crate) fn stop_signal(&self) -> Option<i32> {
-        self.stopped_by.map(Sig::number).or(self.interrupted)
+        self.stopped_by.map(Sig::number).or(self.shell.interrupted)
     }
 
     /// Returns whether the job is running, and nothing has asked it to stop.
@@ -267,12 +259,11 @@ impl Supervisor {
             // Somebody continued the job without dblock, which is stopped only
             // because the job was.
             Event::JobContinued => {
-                if self.suspended {
-                    self.suspended = false;
+                if self.shell.end_suspension() {
                     actions.push(Action::ContinueGroup);
                 }
             }
-            Event::JobInterrupted(number) => self.interrupted = Some(number),
+            Event::JobInterrupted(number) => self.shell.interrupted = Some(number),
             Event::JobEnded(ended) => self.ended = Some(ended),
             Event::JobLeft => self.on_leftover_processes(now, actions),
             Event::GuardExpired => {
@@ -288,22 +279,12 @@ impl Supervisor {
         }
     }
 
-    /// Handles a stopped job. If another process paused it, the terminal is not involved, and the
-    /// job keeps its lease until it is continued.
     fn on_job_stopped(&mut self, by_terminal: Option<i32>, now: Tick, actions: &mut Vec<Action>) {
-        let forwarded_at = self.stop_forwarded_at.take();
-        if !matches!(self.phase, RunPhase::Running) {
-            return;
-        }
-
-        let action = match by_terminal {
-            Some(number) => Action::StopGroup(number),
+        if matches!(self.phase, RunPhase::Running) && self.shell.begin_suspension(by_terminal, now)
+        {
             // A stop sent only to dblock must not stop the rest of its group.
-            None if forwarded_at.is_some_and(|at| now - at < STOP_TIMEOUT) => Action::StopSelf,
-            None => return,
-        };
-        self.suspended = true;
-        actions.push(action);
+            actions.push(by_terminal.map_or(Action::StopSelf, Action::StopGroup));
+        }
     }
 
     fn on_signal(&mut self, sig: Sig, now: Tick, actions: &mut Vec<Action>) {
@@ -314,7 +295,9 @@ impl Supervisor {
                 self.begin_release(Outcome::Interrupted(sig), now)
             }
             // Confirm the lease before the job continues.
-            RunPhase::Running | RunPhase::Stopping(_) if sig == Sig::Cont && self.suspended => {
+            RunPhase::Running | RunPhase::Stopping(_)
+                if sig == Sig::Cont && self.shell.is_suspended() =>
+            {
                 self.lease.require_confirming_renewal(now)
             }
             RunPhase::Running if sig.asks_to_stop() => {
@@ -331,9 +314,7 @@ impl Supervisor {
             }
             RunPhase::Running | RunPhase::Stopping(_) => {
                 actions.push(Action::Forward(sig));
-                if sig == Sig::Tstp {
-                    self.stop_forwarded_at = Some(now);
-                }
+                self.shell.note_forwarded(sig, now);
             }
             // The user has been told that Ctrl-C gives up.
             RunPhase::Over(_)
@@ -388,10 +369,10 @@ impl Supervisor {
                     actions.push(Action::Extend(self.lease.kill_at()));
                 }
                 if let RunPhase::Running = self.phase
-                    && self.suspended
+                    && self.shell.is_suspended()
                     && self.lease.is_confirmed_by_renewal()
                 {
-                    self.suspended = false;
+                    self.shell.end_suspension();
                     actions.push(Action::Resume);
                 }
             }
@@ -424,7 +405,7 @@ impl Supervisor {
     fn on_lease_lost(&mut self, loss: Loss, now: Tick, actions: &mut Vec<Action>) {
         let lease_deadline = self.lease.kill_at();
         // A stopped job must not execute another instruction.
-        let kill_at = if self.suspended || lease_deadline <= now {
+        let kill_at = if self.shell.is_suspended() || lease_deadline <= now {
             now
         } else {
             lease_deadline.min(now + self.plan.kill_after)
@@ -622,10 +603,7 @@ impl Supervisor {
             self.warn_about_release(&outcome, now, actions);
         }
 
-        // The rest of dblock's process group was in the background, and missed the signal.
-        if let Outcome::Ended(Ended::Signaled(number)) = outcome
-            && self.interrupted == Some(number)
-        {
+        if let Some(number) = self.shell.missed_by_group(&outcome) {
             actions.push(Action::SignalGroup(number));
         }
         actions.push(Action::Finish(outcome));

@@ -22,8 +22,8 @@ use super::contract::history::{HistoryPage, HostMatch, Retention, RunContext, Ru
 use super::queue::QueueStep;
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, Claimant, End, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
-    Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
+    Acquired, Claimant, End, Ends, Entry, Grant, Holder, Key, Now, Owner, PauseChange, Pauser,
+    Query, Released, Renewed, Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
 use crate::records::{Job, Mark, change_job};
 use crate::schedule::{CheckIn, CheckedIn, ScheduledStart};
@@ -176,6 +176,10 @@ pub trait Locks {
 
     /// Removes the blocks of these keys, and returns the keys that had one.
     fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>>;
+
+    /// Changes the blocks of a pause. The store checks and changes each block in one step, so a
+    /// concurrent block or unblock is never undone. After an error, some keys may have been changed.
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()>;
 
     /// Returns how many keys to pass to [`block_all`](Locks::block_all) and the other calls for
     /// several keys. It is 1 for a store that would only handle them one by one.

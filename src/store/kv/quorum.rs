@@ -17,7 +17,9 @@ use std::time::Duration;
 use super::contract::KvBackend;
 use super::state::{RecordKind, ServerCopy};
 use super::store::KvStore;
-use crate::lock::{Claimant, Entry, Grant, Holder, Key, Kind, Owner, Request, Revocation, Ttl};
+use crate::lock::{
+    Claimant, Entry, Grant, Holder, Key, Kind, Owner, PauseChange, Pauser, Request, Revocation, Ttl,
+};
 use crate::problem::problem;
 use crate::records::Mark;
 use crate::store::Declarations;
@@ -557,6 +559,11 @@ impl<C: KvBackend> Locks for Quorum<C> {
 
     fn block_all(&mut self, keys: &[Key], duration: Option<Duration>, by: &Claimant) -> Result<()> {
         self.ask_majority(|server| server.block_all(keys, duration, by))
+            .map(drop)
+    }
+
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        self.ask_majority(|server| server.change_pause(keys, change, by))
             .map(drop)
     }
 

@@ -11,8 +11,8 @@ use super::record::UNKNOWN_TOKEN;
 use super::state::{RecordKind, ServerCopy};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, State, Token, Ttl,
-    is_state_slot, retired_slots, rules, to_millis,
+    Claimant, Entry, Grant, Holder, Key, Now, Owner, PauseChange, Pauser, Request, Revocation, Row,
+    State, Token, Ttl, is_state_slot, retired_slots, rules, to_millis,
 };
 use crate::records::{Job, Mark};
 use crate::store::Declarations;
@@ -571,6 +571,14 @@ impl<C: KvBackend> Locks for KvStore<C> {
         keys.iter().try_for_each(|key| {
             self.begin_operation().apply(key, |rows, now| {
                 rules::block(rows, key, duration, by, UNKNOWN_TOKEN, now)
+            })
+        })
+    }
+
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        keys.iter().try_for_each(|key| {
+            self.begin_operation().apply(key, |rows, now| {
+                change.apply(rows, key, by, UNKNOWN_TOKEN, now)
             })
         })
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::client::ReconnectingClient;
 use super::schema::{LOCKS, MissingColumns};
 use super::sql::{BEGIN, COMMIT, NOW, SQL, assertion_sql};
-use crate::lock::{Claimant, Grant, Key, Request, Revive, Row};
+use crate::lock::{Claimant, Grant, Key, PauseChange, Pauser, Request, Revive, Row};
 use crate::store::sql::{Assignment, LockTable, OnSuccessRow, Packet, will_run_job};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
@@ -93,6 +93,10 @@ fn acquired_now_assignment() -> Assignment {
 /// Inserts or updates the block of a key.
 pub(super) fn block_sql(key: &Key, duration: Option<Duration>, by: &Claimant) -> String {
     SQL.block_sql(key, duration, by, &[acquired_now_assignment()])
+}
+
+pub(super) fn pause_statements(key: &Key, change: PauseChange, by: &Pauser) -> Vec<String> {
+    SQL.pause_statements(key, change, by, &[acquired_now_assignment()])
 }
 
 impl LockTable for ReconnectingClient {

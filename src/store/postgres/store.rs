@@ -9,8 +9,8 @@ use super::queue::{self, PostgresQueue};
 use super::sql::{NOW, SHORT_LOCK_TIMEOUT, SQL, UNFLUSHED, begin_housekeeping};
 use super::{examine, history, locks, schema, session_lock};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
-    Revocation, Token, Ttl, Waiter,
+    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, PauseChange,
+    Pauser, Request, Revocation, Token, Ttl, Waiter,
 };
 use crate::store::contract::{Admin, Link, Locks};
 use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView};
@@ -299,6 +299,22 @@ impl PostgresStore {
     }
 }
 
+impl PostgresStore {
+    /// Sends a packet that removes the blocks of these keys.
+    fn commit_and_wake_waiters(&mut self, mut packet: Packet, keys: &[Key]) -> Exchange {
+        let wakes: Vec<_> = keys
+            .iter()
+            .map(|key| queue::push_commit_and_wake(key, &mut packet))
+            .collect();
+
+        let exchange = self.client.exchange(&packet);
+        for woken in wakes {
+            queue::wake_local_waiters(exchange.get(woken));
+        }
+        exchange
+    }
+}
+
 impl Locks for PostgresStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         if !self.client.database.locks_session {
@@ -443,6 +459,22 @@ impl Locks for PostgresStore {
         self.client.transact(statements).map(drop)
     }
 
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        let statements = keys
+            .iter()
+            .flat_map(|key| locks::pause_statements(key, change, by));
+        if change != PauseChange::Remove {
+            return self.client.transact(statements.collect()).map(drop);
+        }
+
+        let mut packet = Packet::default();
+        let deletions: Vec<_> = statements.map(|sql| packet.push(sql)).collect();
+        let exchange = self.commit_and_wake_waiters(packet, keys);
+        deletions
+            .into_iter()
+            .try_for_each(|deletion| exchange.answer(deletion).map(drop))
+    }
+
     fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {
         let mut packet = Packet::default();
         let mut deleted_in_force = Vec::new();
@@ -451,15 +483,7 @@ impl Locks for PostgresStore {
             deleted_in_force.push(packet.push(format!("{delete_any} AND expire_at>{NOW}")));
             packet.push(delete_any);
         }
-        let wakes: Vec<_> = keys
-            .iter()
-            .map(|key| queue::push_commit_and_wake(key, &mut packet))
-            .collect();
-
-        let exchange = self.client.exchange(&packet);
-        for woken in wakes {
-            queue::wake_local_waiters(exchange.get(woken));
-        }
+        let exchange = self.commit_and_wake_waiters(packet, keys);
 
         let mut unblocked = Vec::new();
         for (key, deleted) in keys.iter().zip(deleted_in_force) {

@@ -18,8 +18,8 @@ use super::{
 };
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, State,
-    Token, Ttl, Waiter, is_state_slot, to_millis,
+    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, PauseChange, Pauser, Request,
+    Revocation, Row, State, Token, Ttl, Waiter, is_state_slot, to_millis,
 };
 use crate::records::Mark;
 use crate::store::Declarations;
@@ -209,6 +209,10 @@ impl Locks for Connection {
     /// With 1, a command could start threads, which belong to no simulated host.
     fn keys_per_call(&self) -> usize {
         100
+    }
+
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        self.write(|store| store.change_pause(keys, change, by))
     }
 
     fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>> {

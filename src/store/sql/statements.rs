@@ -4,9 +4,10 @@ use std::slice;
 use std::time::Duration;
 
 use super::dialect::{Assignment, Dialect, join, set_list};
+use crate::lock::pause::{BLOCK_NEARLY_OVER, PAUSE_STALE_AFTER};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, End, Entry, Grant, HOUR, Key, Kind, ORDER_SLOT, Owner, Revive,
-    Revocation, SHARED_SLOTS, SLOTS_MAX, Skip, Ttl, Waiter,
+    BLOCK_SLOT, Claimant, End, Entry, Grant, HOUR, Key, Kind, ORDER_SLOT, Owner, PAUSE_TTL,
+    PauseChange, Pauser, Revive, Revocation, SHARED_SLOTS, SLOTS_MAX, Skip, Ttl, Waiter,
 };
 use crate::store::RunContext;
 use crate::store::queue::WaiterAhead;
@@ -110,23 +111,79 @@ impl Dialect {
         by: &Claimant,
         own: &[Assignment],
     ) -> String {
+        let mut row = self.block_columns(key, &Owner::generate(), duration, by, own);
+        row.push(("ttl_ms", "0".to_owned()));
+
+        // Key and slot stay the same.
+        let changes = set_list(&row[2..]);
+        self.upsert_sql(&self.table("lock"), "lock_key,slot", &row, &changes)
+    }
+
+    /// Returns the statements that do what [`PauseChange::apply`] does, with columns of the store's own.
+    pub(crate) fn pause_statements(
+        &self,
+        key: &Key,
+        change: PauseChange,
+        by: &Pauser,
+        own: &[Assignment],
+    ) -> Vec<String> {
+        let table = self.table("lock");
+        let clock = self.clock;
+        let slot = self.matches_slot_sql(key, BLOCK_SLOT);
+        let owner = self.text_literal(by.owner.as_str());
+        let is_own = format!("{slot} AND state='blocked' AND owner_id={owner}");
+
+        match change {
+            PauseChange::Place => {
+                let mut row =
+                    self.block_columns(key, &by.owner, Some(PAUSE_TTL), &by.claimant, own);
+                row.push(("ttl_ms", self.millis(PAUSE_TTL)));
+                let yields = format!(
+                    "expire_at<={clock}+{} OR (ttl_ms>0 AND expire_at<={clock}-{}+ttl_ms)",
+                    self.millis(BLOCK_NEARLY_OVER),
+                    self.millis(PAUSE_STALE_AFTER)
+                );
+
+                // The first statement changes nothing in an existing row, but locks it.
+                let no_change = format!("slot={BLOCK_SLOT}");
+                let changes = set_list(&row[2..]);
+                vec![
+                    self.upsert_sql(&table, "lock_key,slot", &row, &no_change),
+                    format!("UPDATE {table} SET {changes} WHERE {slot} AND ({yields})"),
+                ]
+            }
+            PauseChange::Extend(duration) => {
+                let duration = self.millis(duration);
+                vec![format!(
+                    "UPDATE {table} SET expire_at={clock}+{duration} WHERE {is_own}"
+                )]
+            }
+            PauseChange::Remove => vec![self.delete_locks_sql(&is_own)],
+        }
+    }
+
+    /// Returns the columns of a block that begins now, except `ttl_ms`. Key and slot come first.
+    fn block_columns(
+        &self,
+        key: &Key,
+        owner: &Owner,
+        duration: Option<Duration>,
+        by: &Claimant,
+        own: &[Assignment],
+    ) -> Vec<Assignment> {
         let expire_at = match duration {
             Some(duration) => format!("{}+{}", self.clock, self.millis(duration)),
             None => i64::MAX.to_string(),
         };
 
-        let mut row = self.holder_columns(key, BLOCK_SLOT, &Owner::generate(), Kind::Block, by);
+        let mut row = self.holder_columns(key, BLOCK_SLOT, owner, Kind::Block, by);
         row.extend_from_slice(own);
         row.extend([
-            ("ttl_ms", "0".to_owned()),
             ("slots", "0".to_owned()),
             ("state", "'blocked'".to_owned()),
             ("expire_at", expire_at),
         ]);
-
-        // Key and slot stay the same.
-        let changes = set_list(&row[2..]);
-        self.upsert_sql(&self.table("lock"), "lock_key,slot", &row, &changes)
+        row
     }
 
     /// Matches the leases and blocks after a position in the primary key. It leaves out the

@@ -13,8 +13,8 @@ use super::queue::FileQueue;
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
 use crate::lock::{
-    Claimant, Ending, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row,
-    Skip, Skips, Ttl, rules,
+    Claimant, Ending, Ends, Entry, Grant, Holder, Key, Now, Owner, PauseChange, Pauser, Query,
+    Request, Revocation, Row, Skip, Skips, Ttl, rules,
 };
 use crate::records::{self, Mark};
 use crate::store::Declarations;
@@ -263,6 +263,16 @@ impl Locks for SqliteStore {
                 tx.apply(key, |rows, now| {
                     rules::block(rows, key, duration, by, token, now);
                 })?;
+            }
+            Ok(())
+        })
+    }
+
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        self.transact(Immediate, |tx| {
+            for key in keys {
+                let token = tx.take_token(tx.next_token()?)?;
+                tx.apply(key, |rows, now| change.apply(rows, key, by, token, now))?;
             }
             Ok(())
         })

@@ -501,6 +501,7 @@ pub(crate) fn headline(row: &Holder, overview: &Overview) -> String {
         State::Done if facts.schedule.is_some() => format!("done by {who}"),
         State::Done => format!("done by {who}; not due again until {end}"),
         State::Blocked if row.has_no_end() => format!("blocked by {who}"),
+        State::Blocked if row.is_pause() => format!("paused by {who} until {end}"),
         State::Blocked => format!("blocked until {end} by {who}"),
     }
 }

@@ -27,6 +27,21 @@ fn a_deploy_lock_in_ci() {
         host.call(step(pipeline)).run().code(0);
     }
     assert_eq!(host.calls(), "deploy.sh \n".repeat(pipelines.len()));
+
+    // The jobs are paused, and a server that the deployment starts holds nothing up.
+    host.call("dblock run --every 1d --key report true")
+        .run()
+        .code(0);
+    let steps = "dblock run --key report true; echo $?; sleep 600 >/dev/null 2>&1 & echo $!";
+    host.program("deploy.sh", &format!("#!/bin/sh\n{steps}\n"));
+    for pipeline in &pipelines {
+        let output = host.call(step(pipeline)).run().code(0);
+        let (status, server) = output.text().trim().split_once('\n').expect("two lines");
+        let server = Process::printed(server);
+        assert!(server.is_alive());
+        server.destroy();
+        assert_eq!(status, "75");
+    }
 }
 
 #[test]
@@ -51,7 +66,7 @@ fn a_cancelled_github_step_deploys_only_without_exec() {
         let host = Host::new(&["deploy.sh"]);
         let holder = host.call("dblock acquire --key deploy --ttl 1h").run();
         let release = format!("dblock release deploy --owner {}", holder.code(0).text());
-        let step = step.replace(" -- ", " --verbose -- ");
+        let step = step.replacen(" -- ", " --verbose -- ", 1);
         fs::write(host.programs.join("step"), step + "\n").expect("a file");
         let shell = host.call("exec bash -e step").start();
         wait::until("the step to wait", || {

@@ -437,6 +437,23 @@ fn a_job_that_is_tried_again_after_a_pause() {
 }
 
 #[test]
+fn no_jobs_during_a_deployment() {
+    let host = Host::new(&[]);
+    host.program(
+        "deploy.sh",
+        "#!/bin/sh\ndblock run --key laravel true; echo $?; exit 3\n",
+    );
+    let scheduler = "dblock run --every '0 2 1 * *' --shared --timeout 1h --key laravel true";
+    host.call(scheduler).run().code(0);
+
+    let for_laravel = inline_code(DEPLOYING, "dblock block laravel");
+    for line in [recipe("No jobs during")[0], for_laravel] {
+        host.call(line).run().code(3).stdout("75\n");
+        host.call("dblock run --key laravel true").run().code(0);
+    }
+}
+
+#[test]
 fn a_job_that_a_deployment_has_put_off_starts_the_new_release() {
     let host = Host::new(&[]);
     let entry = cron_command(recipe("No jobs during")[1]).replace("/srv/app/", "./");

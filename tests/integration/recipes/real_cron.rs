@@ -6,7 +6,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use super::alerts::Service;
-use super::{DEPLOYING, MONITORING, cron_command, inline_code, recipe, recipe_in};
+use super::{MONITORING, cron_command, inline_code, recipe, recipe_in};
 use crate::support::cron_host::CronHost;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::skip::skipped;
@@ -234,15 +234,17 @@ fn a_dynamic_user_can_run_the_slack_script_of_root() {
     );
 }
 
-/// Returns a host with the deployment recipe, and the command that starts it.
+/// Returns a host with the script of version 0.6.0's deployment recipe, and the command that starts it.
 fn site_that_deploys(deploy: &str) -> Option<(Site, &'static str)> {
     let site = Site::with_server()?;
-    site.host
-        .write("/home/deploy/deploy-paused.sh", recipe("No jobs during")[0]);
+    site.host.write(
+        "/home/deploy/deploy-paused.sh",
+        include_str!("deploy-paused.sh"),
+    );
     site.program("/home/deploy/deploy.sh", deploy);
     Some((
         site,
-        inline_code(DEPLOYING, "dblock run --key deploy --wait 10m --pass"),
+        "dblock run --key deploy --wait 10m --pass-credentials -- ./deploy-paused.sh",
     ))
 }
 
@@ -252,7 +254,7 @@ fn blocked_keys(site: &Site) -> String {
 }
 
 #[test]
-fn a_deployment_pauses_the_scheduled_jobs_but_not_its_inner_locks() {
+fn the_former_recipe_for_a_deployment_pauses_the_scheduled_jobs_but_not_its_inner_locks() {
     let steps = "dblock run --key migrate -- true || exit\n\
         dblock run --key 'nightly report' -- true; echo $?; exit ${STATUS-0}";
     let Some((site, deploy)) = site_that_deploys(steps) else {
@@ -284,7 +286,7 @@ fn a_deployment_pauses_the_scheduled_jobs_but_not_its_inner_locks() {
 }
 
 #[test]
-fn a_deployment_that_is_cancelled_while_it_waits_lifts_its_blocks() {
+fn the_former_recipe_lifts_its_blocks_if_it_is_cancelled_while_it_waits() {
     let Some((site, deploy)) = site_that_deploys("") else {
         return;
     };
@@ -310,7 +312,7 @@ fn a_deployment_that_is_cancelled_while_it_waits_lifts_its_blocks() {
 }
 
 #[test]
-fn a_deployment_that_is_cancelled_keeps_its_blocks_until_it_has_stopped() {
+fn the_former_recipe_keeps_its_blocks_until_a_cancelled_deployment_has_stopped() {
     let roll_back = "sleep 1; dblock run --key report -- true; echo $? >>/run/shared/log; exit 1";
     let steps = format!("trap '{roll_back}' TERM; echo deploying >&2; sleep 600 & wait");
     let Some((site, deploy)) = site_that_deploys(&steps) else {

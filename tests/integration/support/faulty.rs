@@ -7,7 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use dblock::internal::lock::{
-    Claimant, Entry, Grant, Holder, Key, Owner, Request, Revocation, Ttl, Waiter,
+    Claimant, Entry, Grant, Holder, Key, Owner, PauseChange, Pauser, Request, Revocation, Ttl,
+    Waiter,
 };
 use dblock::internal::store::{
     Acquired, Admin, Amendment, Backend, Declarations, End, Endpoint, History, Limits, Link, Locks,
@@ -133,6 +134,15 @@ impl Locks for Client {
         by: &Claimant,
     ) -> Result<(), StoreError> {
         self.call(|store| store.block_all(keys, duration, by))
+    }
+
+    fn change_pause(
+        &mut self,
+        keys: &[Key],
+        change: PauseChange,
+        by: &Pauser,
+    ) -> Result<(), StoreError> {
+        self.call(|store| store.change_pause(keys, change, by))
     }
 
     fn unblock_all(&mut self, keys: &[Key]) -> Result<Vec<Key>, StoreError> {

@@ -1,7 +1,6 @@
 //! A job under its lease: executes the actions of [`crate::job::supervisor`].
 
 mod finish;
-mod job_control;
 
 use std::collections::VecDeque;
 use std::io;
@@ -264,35 +263,15 @@ impl Runner {
     }
 
     fn on_report(&mut self, report: Report) -> Option<Event> {
-        if let Report::NotStarted(_) | Report::Left | Report::Gone = report {
-            // Signals such as Ctrl-C now reach dblock, which forwards them to the job's remaining processes.
-            self.take_terminal_back();
-        }
-
-        Some(match report {
-            Report::Ready => return None,
+        Some(match self.setup.job_control().follow(report)? {
+            Report::Ready | Report::Detached { .. } => return None,
             Report::Started(_) => {
                 if let Some(service) = &mut self.service {
                     service.start_reporting();
                 }
                 Event::Started
             }
-            Report::Detached { former, .. } => {
-                // The job is in another session now, so the keyboard's signals have to reach dblock.
-                if let Some(terminal) = &self.setup.terminal {
-                    terminal.take_back(Some(nix::unistd::Pid::from_raw(former)));
-                }
-                return None;
-            }
             Report::NotStarted(fault) => Event::NotStarted(fault),
-            // The job stopped because it needs the terminal, which dblock now has. This happens
-            // after `fg`, because a shell sends no signal to a background job that is running.
-            Report::Stopped(Some(number))
-                if signals::lacks_terminal(number) && self.hand_terminal_over() =>
-            {
-                self.setup.guard.forward(Sig::Cont);
-                return None;
-            }
             Report::Stopped(by_terminal) => Event::JobStopped(by_terminal),
             Report::Continued => Event::JobContinued,
             Report::Interrupted(number) => Event::JobInterrupted(number),
@@ -329,10 +308,7 @@ impl Runner {
             | Action::Release(_)
             | Action::Record(_)
             | Action::ForgetRefusals => self.ask_store(&action, machine),
-            Action::Forward(Sig::Cont) | Action::Resume => {
-                self.hand_terminal_over();
-                self.setup.guard.forward(Sig::Cont);
-            }
+            Action::Forward(Sig::Cont) | Action::Resume => self.setup.job_control().continue_job(),
             Action::Forward(sig) => self.setup.guard.forward(sig),
             Action::StopFirst(sig) => self.setup.guard.stop_first_process(sig),
             Action::Terminate(scope) => self.setup.guard.terminate(scope),
@@ -343,12 +319,8 @@ impl Runner {
                     self.setup.guard.name_survivors();
                 }
             }
-            Action::StopSelf => {
-                return self.suspend_with_job(|| signals::stop_self(Sig::Tstp.number()));
-            }
-            Action::StopGroup(number) => {
-                return self.suspend_with_job(|| signals::stop_group(number));
-            }
+            Action::StopSelf => return Some(self.suspend_with_job(None)),
+            Action::StopGroup(number) => return Some(self.suspend_with_job(Some(number))),
             Action::ContinueGroup => signals::continue_group(),
             Action::SignalGroup(number) => signals::send_to_group(number),
             Action::Say(note) => {
@@ -359,6 +331,11 @@ impl Runner {
             Action::Finish(_) => {}
         }
         None
+    }
+
+    fn suspend_with_job(&mut self, by_terminal: Option<i32>) -> Event {
+        self.setup.job_control().suspend_with_job(by_terminal);
+        Event::Signal(Sig::Cont)
     }
 
     fn ask_store(&mut self, action: &Action, machine: &Supervisor) {
@@ -373,7 +350,9 @@ impl Runner {
         // `Setup::prepare` handles an immediate start without a terminal. After a wait, check again,
         // because the shell may have exited.
         if self.setup.terminal.is_some() || self.run.waited > IMMEDIATE_GRANT {
-            self.orphan_job_group_if_ours_is_orphaned();
+            self.setup
+                .job_control()
+                .orphan_job_group_if_ours_is_orphaned();
         }
 
         let place = self.setup.lease_file.location();

@@ -14,8 +14,8 @@ use super::schema::{self, MissingColumns, NO_COLUMN};
 use super::sql::{NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, Request,
-    Revocation, SCHEDULE_SLOT, Ttl, Waiter,
+    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, INTENT_SLOT, Key, Owner, PauseChange,
+    Pauser, Request, Revocation, SCHEDULE_SLOT, Ttl, Waiter,
 };
 use crate::problem::{Advice, Problem};
 use crate::store::contract::{Admin, Link, Locks};
@@ -217,6 +217,16 @@ impl Locks for MysqlStore {
         let statements = keys
             .iter()
             .map(|key| locks::block_sql(key, duration, by))
+            .collect();
+        self.client
+            .with_group_need(GroupNeed::Online, |client| client.transact(statements))?;
+        Ok(())
+    }
+
+    fn change_pause(&mut self, keys: &[Key], change: PauseChange, by: &Pauser) -> Result<()> {
+        let statements = keys
+            .iter()
+            .flat_map(|key| locks::pause_statements(key, change, by))
             .collect();
         self.client
             .with_group_need(GroupNeed::Online, |client| client.transact(statements))?;

@@ -15,6 +15,7 @@ mod lock_file;
 mod mysql;
 mod outdated;
 mod overlap;
+mod pauses;
 mod postgres;
 mod records;
 mod redis;
@@ -36,6 +37,7 @@ use jobs::*;
 use leases::*;
 use outdated::*;
 use overlap::*;
+use pauses::*;
 use rules::*;
 
 macro_rules! tests {
@@ -116,6 +118,9 @@ macro_rules! contract {
                 an_attempt_on_a_blocked_key_leaves_a_success_alone,
                 block_can_be_changed_and_removed,
                 block_expires,
+                a_pause_changes_only_its_own_blocks,
+                a_pause_replaces_only_a_block_that_is_nearly_over_or_stale,
+                a_pause_undoes_no_concurrent_block_or_unblock,
                 success_excludes_only_once_per_requests,
                 success_in_another_slot_contests_a_free_slot,
                 release_keeps_the_slot_closed_as_its_terms_require,

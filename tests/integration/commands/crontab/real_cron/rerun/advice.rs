@@ -186,3 +186,32 @@ fn nobody_is_advised_to_repeat_a_leader_with_at_most_once() {
     site.assert_advice("tell", "\"pay\" must not run twice");
     assert!(!site.card("tell").contains("rerun pay"));
 }
+
+#[test]
+fn a_rerun_refuses_a_commands_pause_and_names_the_way_out_of_a_block() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    let entries = "DAILY RUN --key night -- job night\n\
+        DAILY RUN --key dump -- job dump >/run/shared/dump\n";
+    site.install("deploy", entries);
+    site.run("echo rows >dump; chmod 666 dump; : >fixed; : >runs; chmod 666 runs")
+        .code(0);
+
+    for arguments in ["night", "night --yes", "dump --yes"] {
+        let key = arguments.trim_end_matches(" --yes");
+        site.run(&format!(
+            "dblock block {key} --wait 1m -- env -u DBLOCK_PAUSES dblock rerun {arguments} >&2"
+        ))
+        .code(75)
+        .says(&["until a command ends"]);
+    }
+    assert_eq!(site.read("dump"), "rows\n");
+    assert_eq!(site.read("runs"), "");
+
+    let follow_advice = "dblock block night; dblock rerun night >said 2>&1 &
+        until grep -q \"to let the job run now, use 'dblock unblock night'\" said; do sleep 0.1; done
+        dblock unblock night; wait $!";
+    site.run(follow_advice).code(0);
+    assert_eq!(site.read("runs"), "night deploy due\n");
+}

@@ -1,4 +1,4 @@
-//! The lease under which one host at a time notifies a recipient.
+//! The lease under which one host at a time notifies a recipient, or places a pause.
 
 use std::time::Duration;
 
@@ -12,24 +12,25 @@ use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::store::{Acquired, Backend, End, Limits, retry};
 use crate::system::clock::{self, Tick};
 
-/// How long a host that dies during a delivery holds up the others.
+/// How long a host that dies with the lease holds up the others.
 const TTL: Duration = Duration::from_secs(12);
 
-/// The lock on a recipient's ledger, released on drop. Losing the lock stops nothing: the only risk
-/// is a duplicate message.
+/// A lease of dblock's own, released on drop. Losing it stops nothing: at worst a message is sent
+/// twice, or two pauses wait for each other.
 ///
 /// The lease is renewed only through [`Self::renew_if_due`], so it expires if the host hangs. This also
 /// avoids a renewal thread, which a host in trouble may be unable to start.
-pub(super) struct LedgerLock {
+pub(in crate::commands) struct ShortLease {
     store: Box<dyn Backend>,
     lease: HeldLease,
     renewer: Renewer,
 }
 
-impl LedgerLock {
+impl ShortLease {
     /// Waits for the key. Returns its holders if it is still busy at `give_up`.
-    pub(super) fn take(
+    pub(in crate::commands) fn take(
         key: &Key,
+        note: &str,
         settings: &Settings,
         give_up: Tick,
     ) -> Result<Result<Self, Vec<Holder>>, Error> {
@@ -48,7 +49,7 @@ impl LedgerLock {
             former: Vec::new(),
             yields: false,
             kind: Kind::Acquire,
-            claimant: config::claimant(&[], Some("dblock alert".to_owned())),
+            claimant: config::claimant(&[], Some(note.to_owned())),
         };
 
         loop {
@@ -81,7 +82,7 @@ impl LedgerLock {
     }
 
     /// Renews the lease if that is due.
-    pub(super) fn renew_if_due(&mut self) {
+    pub(in crate::commands) fn renew_if_due(&mut self) {
         self.send_due_store_calls();
     }
 
@@ -95,7 +96,7 @@ impl LedgerLock {
     }
 }
 
-impl Drop for LedgerLock {
+impl Drop for ShortLease {
     fn drop(&mut self) {
         self.lease
             .begin_release(End::Dropped, ReleaseReason::Voluntary, clock::now());
