@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::dispatch;
 use super::parsing::Parsed;
 use crate::cli::{Invocation, StoreArgs};
+pub(crate) use crate::commands::block::pause::{Pause, Readiness};
 pub(crate) use crate::commands::rerun::simulated::WaitingRerun;
 pub(crate) use crate::commands::run::simulated::{GrantedRun, WaitingRun};
 use crate::commands::session::Session;
@@ -52,6 +53,16 @@ pub(crate) fn start_rerun(words: &[String]) -> Result<WaitingRerun, Exit> {
             &Default::default(),
         ))
     })
+}
+
+/// Runs a `dblock block -- COMMAND` until it has selected its keys, or else returns its status.
+pub(crate) fn start_pause(words: &[String]) -> Result<Pause, Exit> {
+    let invocation = &*parse(words);
+    let Invocation::Block(args) = invocation else {
+        panic!("{words:?} is no block");
+    };
+    Pause::new(session(invocation), args)
+        .map_err(|error| dispatch::report_error(&error, invocation, &Default::default()))
 }
 
 /// No file of this machine is read.

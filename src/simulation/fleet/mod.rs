@@ -79,6 +79,15 @@ fn fleets_with_reruns_keep_the_rules() {
     );
 }
 
+#[test]
+#[ignore = "not quick: see tests/levels"]
+fn fleets_with_deployments_keep_the_rules() {
+    check_fleets(
+        swarm::draw_with_deployments,
+        setting("FLEETS", SAMPLE).div_ceil(4),
+    );
+}
+
 fn check_fleets(draw: fn(u64) -> Scenario, count: u64) {
     let first = setting("SEED", 0);
     let mut tally = Tally::default();

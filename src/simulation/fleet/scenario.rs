@@ -165,6 +165,7 @@ pub(super) enum Event {
     Unblock {
         job: usize,
     },
+    Deploy(Deployment),
     Resolve {
         job: usize,
     },
@@ -201,6 +202,33 @@ pub(super) enum Event {
         job: usize,
         length: i64,
     },
+}
+
+/// A `dblock block -- COMMAND` on a CI runner, which is none of the fleet's hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Deployment {
+    /// `None` stands for all jobs.
+    pub job: Option<usize>,
+    pub wait: i64,
+    /// Its `--for`.
+    pub limit: Option<i64>,
+    /// How long the command takes.
+    pub length: i64,
+    /// How long after its start the runner is switched off, and how.
+    pub power_off: Option<(i64, PowerOff)>,
+}
+
+impl Deployment {
+    pub(super) fn line(&self, jobs: &[Job]) -> String {
+        let keys = self.job.map_or("--match '*'", |job| &jobs[job].key);
+        let limit = self
+            .limit
+            .map_or(String::new(), |it| format!(" --for {}", length_word(it)));
+        format!(
+            "dblock block {keys} --wait {}{limit} -- /opt/deploy.sh",
+            length_word(self.wait)
+        )
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -345,7 +373,7 @@ impl Event {
             | Self::Rerun { job, .. }
             | Self::FollowStatus { job, .. }
             | Self::OtherCommand { job, .. } => Some(job),
-            Self::Block { job, .. } => job,
+            Self::Block { job, .. } | Self::Deploy(Deployment { job, .. }) => job,
             _ => None,
         }
     }

@@ -5,7 +5,9 @@
 
 use fastrand::Rng;
 
-use super::scenario::{AlertLine, Event, HoldUp, Hosts, Job, Lockout, PowerOff, Scenario};
+use super::scenario::{
+    AlertLine, Deployment, Event, HoldUp, Hosts, Job, Lockout, PowerOff, Scenario,
+};
 use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
 /// 22 March 2027, UTC. The clocks change in Berlin six days later.
@@ -116,6 +118,16 @@ const RERUN_SITUATIONS: &[Feature] = &[
     Draft::miss_one_run,
 ];
 
+/// What a deployment may meet, beside the [`EVENTS`].
+const DEPLOYMENT_SITUATIONS: &[Feature] = &[
+    |_| {},
+    |_| {},
+    Draft::deploy,
+    Draft::block,
+    |it| it.add(Event::Unblock { job: 0 }),
+    |it| it.add_lasting(|length| Event::StoreUnreachable { length }),
+];
+
 /// Half of the reruns have no option that decides whether the job runs.
 const RERUN_OPTIONS: &[&str] = &[
     "",
@@ -211,6 +223,27 @@ pub(super) fn draw_with_overlap(seed: u64) -> Scenario {
     scenario.events.retain(|(_, event)| keeps_due_times(event));
     // A run may hang until its timeout, and the lease of a dead host has to expire.
     scenario.end += OVERLAP_PERIODS * scenario.jobs[0].period + 15 * MINUTE;
+    scenario
+}
+
+/// Draws a fleet whose jobs a CI runner pauses with `dblock block -- COMMAND`.
+pub(super) fn draw_with_deployments(seed: u64) -> Scenario {
+    // A pause is played in steps of seconds, so one that reaches a daily job's next run takes too long.
+    let drafts = (seed << 8..).map(Draft::with_traits);
+    let mut suitable = drafts.filter(|it| it.period() <= HOUR && !it.scenario.is_script);
+    let mut draft = suitable.next().expect("a fleet");
+    if seed.is_multiple_of(4) {
+        draft.allow_overlap();
+        draft.scenario.end += OVERLAP_PERIODS * draft.period();
+    }
+
+    draft.deploy();
+    draft.pick(DEPLOYMENT_SITUATIONS)(&mut draft);
+    draft.add_events(draft.pick(&[0, 0, 1]));
+    let mut scenario = draft.finish();
+    // A restore takes the pause away, which looks like an unblock.
+    scenario.events.retain(|(_, event)| keeps_due_times(event));
+    scenario.end += 15 * MINUTE;
     scenario
 }
 
@@ -739,6 +772,26 @@ impl Draft {
             age,
             has_new_url: self.pick(&[false, true]),
         });
+    }
+
+    fn deploy(&mut self) {
+        let length = self.pick(&[
+            20 * SECOND,
+            3 * MINUTE,
+            8 * MINUTE,
+            20 * MINUTE,
+            self.period() * 5 / 4,
+        ]);
+        let how = self.pick(&[PowerOff::Crash, PowerOff::Crash, PowerOff::Shutdown]);
+        let off_after = self.pick(&[2 * SECOND, length / 2, length * 7 / 10, length * 9 / 10]);
+        let deployment = Deployment {
+            job: self.pick(&[None, None, Some(0)]),
+            wait: self.pick(&[10 * SECOND, 10 * MINUTE, 10 * MINUTE]),
+            limit: self.pick(&[None, None, None, Some(2 * MINUTE)]),
+            length,
+            power_off: self.pick(&[None, Some((off_after, how))]),
+        };
+        self.add_until(deployment.wait + length, Event::Deploy(deployment));
     }
 
     fn block(&mut self) {

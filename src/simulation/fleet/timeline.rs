@@ -253,6 +253,13 @@ fn describe(scenario: &Scenario, event: &Event) -> String {
         Event::Block { length: it, .. } => {
             format!("dblock block {key}, and unblock after {}", length(it))
         }
+        Event::Deploy(deployment) => {
+            let line = deployment.line(&scenario.jobs);
+            let fate = deployment.power_off.map_or(String::new(), |(after, how)| {
+                format!("; {how:?} of the runner after {}", length(after))
+            });
+            format!("{line}, which takes {}{fate}", length(deployment.length))
+        }
         Event::Unblock { .. } => format!("dblock unblock {key}"),
         Event::Resolve { .. } => format!("dblock resolve {key} --reason done"),
         Event::Retire { .. } => format!("the line is removed; dblock retire {key}"),

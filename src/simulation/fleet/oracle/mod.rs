@@ -18,12 +18,14 @@
 //! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
 //! | `successes.rs` | 3 and 5: what is called a success has been one, and a job whose runs all fail pages |
 //! | `reruns.rs` | 2 and 5, for `dblock rerun` |
+//! | `deployments.rs` | 2 and 6: no job runs during a deployment, and its pause is silent and ends |
 //! | `hosts.rs` | 1, 3, 5 and 6: a stale or lost host gets its notice, and no other does |
 //! | `overlapping.rs` | 1, 2, 5 and 6, for a job with `--shared` |
 //! | `crontabs.rs` | 1 to 6, for crontabs with quirks and mistakes |
 
 mod critical;
 mod crontabs;
+mod deployments;
 mod followers;
 mod hosts;
 mod incidents;
@@ -58,6 +60,7 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
         let truth = Truth::of(scenario, log, job);
         successes::check(&truth, &mut violations);
         reruns::check(&truth, &mut violations);
+        deployments::check(&truth, &mut violations);
         incidents::check(&truth, &mut violations);
         // The other rules expect one run at a time.
         if truth.job.is_shared {

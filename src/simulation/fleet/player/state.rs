@@ -1,6 +1,9 @@
 //! What the player keeps about processes and backups.
 
-use crate::commands::start::simulated::{GrantedRun, WaitingRun};
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use crate::commands::start::simulated::{GrantedRun, Pause, WaitingRun};
 use crate::job::supervisor::Supervisor;
 use crate::lease::acquire::{Acquisition, Step};
 use crate::lease::call::Reply;
@@ -8,6 +11,7 @@ use crate::simulation::fleet::log::{Block, Starter};
 use crate::simulation::fleet::scenario::HoldUp;
 use crate::store::simulated::Tables;
 use crate::system::clock::Tick;
+use crate::system::simulated::SimulatedHost;
 
 pub(super) struct Launch {
     pub host: usize,
@@ -42,6 +46,14 @@ pub(super) enum Stage {
     /// It stands still before this step.
     HeldUp(Box<WaitingRun>, Box<Acquisition>, Box<Step>),
     Supervising(Box<GrantedRun>, Box<Supervisor>),
+}
+
+/// A `dblock block -- COMMAND` on a host of its own.
+pub(super) struct Runner {
+    /// Its place in the log's deployments.
+    pub id: usize,
+    pub host: Rc<RefCell<SimulatedHost>>,
+    pub pause: Pause,
 }
 
 pub(super) struct Backup {
