@@ -39,6 +39,11 @@ struct Entry<'a> {
 
 impl Entry<'_> {
     fn command(&self, turn: u32) -> Command {
+        // Such a run does not begin at the end of its period.
+        if self.options == SHARED && second_of_minute() >= 50 {
+            wait_for_next_minute();
+        }
+
         let key = match self.options {
             [] => self.name.clone(),
             _ => format!("{}-{turn}", self.name),
@@ -166,7 +171,10 @@ fn add_rows(report: &mut Report, store: &str, times: &[Turns], first_runs: &[Tur
     }
 }
 
+fn second_of_minute() -> u64 {
+    jiff::Timestamp::now().as_second().unsigned_abs() % 60
+}
+
 fn wait_for_next_minute() {
-    let past = jiff::Timestamp::now().as_second().unsigned_abs() % 60;
-    thread::sleep(Duration::from_secs(61 - past));
+    thread::sleep(Duration::from_secs(61 - second_of_minute()));
 }
