@@ -213,10 +213,18 @@ fn read_schedule(store: &mut dyn Backend, key: &Key) -> Result<Option<Box<Job>>>
 
 /// Reads what the start of a job with this `--after` has to know.
 pub(crate) fn read_leaders(store: &mut dyn Backend, after: &[Key]) -> Result<Leaders> {
-    let read_job = |key: &Key| read_schedule(store, key).map(|job| job.map(|job| *job));
-    let mut leaders = Leaders::read(after.iter().cloned(), read_job)?;
-    for key in after {
-        leaders.add_rows(key, store.holders(Some(key))?);
+    let mut rows_by_key = Vec::new();
+    let mut leaders = Leaders::read(after.iter().cloned(), |key| {
+        if !after.contains(key) {
+            return Ok(store.schedules(Some(key))?.pop());
+        }
+        let (job, rows) = store.job_and_holders(key)?;
+        rows_by_key.push((key.clone(), rows));
+        Ok::<_, StoreError>(job)
+    })?;
+
+    for (key, rows) in rows_by_key {
+        leaders.add_rows(&key, rows);
     }
     Ok(leaders)
 }

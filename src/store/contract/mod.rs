@@ -199,9 +199,15 @@ pub trait Waiters {
 }
 
 /// The records of each key: schedules, services, and what `--once`, `--order` and alerts remember.
-pub trait Records {
+pub trait Records: Locks {
     /// Returns the schedules and services of a key, or of all keys.
     fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations>;
+
+    /// Returns a key's scheduled job and its [rows](Locks::holders). A store may save a read.
+    fn job_and_holders(&mut self, key: &Key) -> Result<(Option<Job>, Vec<Holder>)> {
+        let job = self.declarations(Some(key))?.schedules.pop();
+        Ok((job, self.holders(Some(key))?))
+    }
 
     /// Returns a key's marks for `--once` and `--order`, from each server of a quorum.
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>>;

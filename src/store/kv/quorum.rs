@@ -21,7 +21,7 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Kind, Owner, PauseChange, Pauser, Request, Revocation, Ttl,
 };
 use crate::problem::problem;
-use crate::records::Mark;
+use crate::records::{Job, Mark};
 use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::contract::finding::PERSISTENCE_CHECK;
@@ -595,6 +595,15 @@ impl<C: KvBackend> Records for Quorum<C> {
             schedules,
             services,
         })
+    }
+
+    fn job_and_holders(&mut self, key: &Key) -> Result<(Option<Job>, Vec<Holder>)> {
+        let answers = self.ask_majority(|server| server.job_and_holders(key))?;
+        let needed = self.agreeing_answers_needed(&answers);
+
+        let (jobs, rows): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
+        let newest = jobs.into_iter().flatten().min_by_key(Job::staleness);
+        Ok((newest, majority_rows(rows.concat(), needed)))
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {

@@ -605,6 +605,12 @@ impl<C: KvBackend> Records for KvStore<C> {
         Ok(Declarations::from_rows(rows))
     }
 
+    fn job_and_holders(&mut self, key: &Key) -> Result<(Option<Job>, Vec<Holder>)> {
+        let snapshot = self.begin_operation().read(key)?;
+        let job = Job::from_rows(&snapshot.rows(), snapshot.now_for_rules());
+        Ok((job, snapshot.holders()))
+    }
+
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         let snapshot = self.begin_operation().read(key)?;
         let marks = snapshot
