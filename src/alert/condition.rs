@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::cause::Background;
 use super::memory::Causes;
 use super::notification::Alert;
 use crate::health::{
@@ -91,10 +92,14 @@ impl KeyCondition {
             return Self::Paused(alert);
         }
 
+        let mut background = Background::default();
         let mut restated = match causes.outage.filter(|outage| outage.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
-            Some(outage) => outage.diagnosis_with_cause(diagnosis, facts),
-            None => diagnosis.clone(),
+            Some(outage) if outage.has_caused_trouble(facts) => {
+                background.cause = Some(outage.as_cause(facts.now));
+                outage.diagnosis_with_cause(diagnosis, facts)
+            }
+            _ => diagnosis.clone(),
         };
         if kind == DiagnosisKind::Stuck
             && let Some(restore) = causes.restore
@@ -104,6 +109,7 @@ impl KeyCondition {
         }
         Self::Firing(Alert {
             output: overview.output_for(key, diagnosis).cloned(),
+            background,
             ..Alert::new(restated)
         })
     }

@@ -109,7 +109,7 @@ impl Round {
             // After each part, the whole rest is offered. A channel that was only down for a moment
             // then gets two messages, and not one for each job.
             loop {
-                let (count, has_sent) = self.deliver_first_part(batch, io)?;
+                let (count, has_sent) = self.deliver_first_part(batch, &changes.updates, io)?;
                 let (part, rest) = batch.split_at(count);
 
                 if is_recording
@@ -154,10 +154,11 @@ impl Round {
     fn deliver_first_part(
         &mut self,
         mut part: &[KeyUpdate],
+        round: &[KeyUpdate],
         io: &mut impl Effects,
     ) -> Result<(usize, bool), Error> {
         loop {
-            let error = match self.deliver(part, io) {
+            let error = match self.deliver(part, round, io) {
                 Ok(has_sent) => return Ok((part.len(), has_sent)),
                 Err(error) => error,
             };
@@ -172,7 +173,12 @@ impl Round {
     }
 
     /// Returns whether there was anything to send.
-    fn deliver(&mut self, batch: &[KeyUpdate], io: &mut impl Effects) -> Result<bool, Error> {
+    fn deliver(
+        &mut self,
+        batch: &[KeyUpdate],
+        round: &[KeyUpdate],
+        io: &mut impl Effects,
+    ) -> Result<bool, Error> {
         let outage = &self.memory.outage;
         let store_up = self.down_since.map(|down_since| StoreUp {
             down_since,
@@ -181,7 +187,11 @@ impl Round {
                 .flat_map(|outage| outage.stopped_unscheduled_keys())
                 .collect(),
         });
-        io.deliver(&AlertReport::Changes(store_up, batch))?;
+        io.deliver(&AlertReport::Changes {
+            store_up,
+            batch,
+            round,
+        })?;
 
         let has_ended_outage = self.down_since.take().is_some();
         if has_ended_outage {

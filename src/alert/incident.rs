@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::cause::{Background, SharedCause};
 use super::condition::KeyCondition;
 use super::flapping::{self, FLAP_WINDOW, STABLE_MIN};
 use super::inhibit::maintenance;
@@ -19,6 +20,8 @@ pub(super) const REMINDER_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 pub(super) struct Incident<'a> {
     pub facts: Facts<'a>,
     pub causes: Causes<'a>,
+    /// When the job was last retired, if that has been read.
+    pub retired_at: Option<StoreTime>,
     pub now: StoreTime,
     /// What the recipient knows once the `notifications` are delivered.
     pub entry: LedgerEntry,
@@ -198,6 +201,12 @@ impl Incident<'_> {
         has_lost_schedule || past.is_retired() || self.resolution_since_last_message().is_some()
     }
 
+    /// Unlike [`Self::is_retired_or_resolved`], this needs proof.
+    fn was_retired_since_last_message(&self) -> bool {
+        let is_gone = self.facts.schedule.is_none() && self.facts.service.is_none();
+        is_gone && (self.facts.past.is_retired() || self.retired_at >= Some(self.entry.sent_at()))
+    }
+
     /// Returns who has resolved the job since the last message, and why.
     fn resolution_since_last_message(&self) -> Option<String> {
         let (at, by_whom) = self.facts.resolution()?;
@@ -306,7 +315,14 @@ impl Incident<'_> {
     }
 
     fn send_recovery(&mut self, from: String) {
-        if !matches!(Sent::from_entry(&self.entry), Sent::Maintenance(_)) {
+        let was_paused = matches!(Sent::from_entry(&self.entry), Sent::Maintenance(_));
+        let mut background = Background::default();
+        if was_paused && !self.is_retired_or_resolved() {
+            background.cause = Some(SharedCause::EndedBlock);
+        }
+        let is_retired = self.was_retired_since_last_message();
+
+        if !was_paused {
             // The entry lacks the kind if it has lost its details, as on a full page.
             self.entry.note_kind_sent(&from);
         }
@@ -322,6 +338,8 @@ impl Incident<'_> {
             success: self.facts.last_success().filter(|_| is_news),
             is_service_up: self.facts.is_service_up(),
             resolution: self.resolution_since_last_message(),
+            is_retired,
+            background,
         });
     }
 

@@ -89,21 +89,19 @@ impl NewGap {
 
     fn notify_of_lost_due_times(&self, diagnosis: Diagnosis, incident: &mut Incident<'_>) {
         let is_open = incident.entry.open_incident().is_some();
-        let mut diagnosis = self.with_cause(diagnosis, incident);
+        let mut alert = self.alert_with_cause(diagnosis, incident);
 
         incident.entry.note_kind_sent(DiagnosisKind::Missed.name());
         if !is_open {
             incident.entry.set_sent_at(incident.now);
             incident.entry.begin_or_keep_stable_time(self.ended);
             if !flapping::is_stable(&incident.entry, incident.now) {
-                diagnosis.headline += "; if the job keeps missing runs, you will get a summary \
+                alert.diagnosis.headline += "; if the job keeps missing runs, you will get a summary \
                     once a day";
             }
         }
 
-        incident
-            .notifications
-            .push(Notification::Missed(Alert::new(diagnosis)));
+        incident.notifications.push(Notification::Missed(alert));
     }
 
     /// Returns whether lost due times get a message of their own.
@@ -128,22 +126,27 @@ impl NewGap {
             || incident.now.since(entry.sent_at()) >= REMINDER_INTERVAL
     }
 
-    fn with_cause(&self, mut diagnosis: Diagnosis, incident: &Incident<'_>) -> Diagnosis {
+    fn alert_with_cause(&self, mut diagnosis: Diagnosis, incident: &Incident<'_>) -> Alert {
         let Causes { outage, restore } = incident.causes;
         let facts = incident.facts;
 
         if let Some(restated) =
             restore.and_then(|restore| restore.diagnosis_of_gap(self.missed, facts))
         {
-            return restated;
+            return Alert::new(restated);
         }
         if let Some(outage) = outage
             && outage.has_caused_gap(facts, self.missed)
         {
             diagnosis.headline += &format!("; {}", outage.describe(facts.now));
-            return diagnosis;
+            let mut alert = Alert::new(diagnosis);
+            alert.background.cause = Some(outage.as_cause(facts.now));
+            return alert;
         }
-        with_advice_if_unexplained(diagnosis, self.missed, facts)
+        Alert {
+            lost_due_times: Some(self.missed),
+            ..Alert::new(with_advice_if_unexplained(diagnosis, self.missed, facts))
+        }
     }
 
     fn describe(&self, incident: &Incident<'_>) -> Diagnosis {

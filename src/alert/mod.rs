@@ -20,6 +20,7 @@
 //! | a host has an old crontab or two users, or is lost | `hosts.rs` |
 //! | a restore has removed an open incident from the ledger | `forgotten.rs` |
 //! | the store was restored at another address | `lineage.rs` |
+//! | several keys have one cause, or the store was briefly unavailable | `background.rs` and `short_outage.rs`, which change only the words |
 //!
 //! `health/` diagnoses a key. Its table in `kind.rs` makes MISMATCH and MISSED warnings, and all
 //! other kinds critical, unless a diagnosis says that it is only a warning.
@@ -36,6 +37,8 @@
 //! Hosts of the previous release may share the ledger. Never record what they would correct, or the
 //! hosts take turns at sending trouble and recovery. `tests.rs` has examples to copy.
 
+mod background;
+mod cause;
 mod condition;
 mod delivery;
 mod flapping;
@@ -52,15 +55,18 @@ mod round;
 mod sent;
 #[cfg(test)]
 mod service_tests;
+mod short_outage;
 #[cfg(test)]
 mod tests;
 mod unserved;
 mod update;
 
+pub(crate) use cause::{Background, SharedCause};
 pub(crate) use delivery::Effects;
 pub(crate) use memory::HostMemory;
 pub(crate) use notification::{
     Alert, AlertReport, KeyUpdate, Maintenance, Notification, StoreDown, StoreUp,
 };
 pub(crate) use round::{Reading, Round, RoundPlan, StoredLedger, TOLERATED_OUTAGE};
+pub(crate) use short_outage::{ShortOutage, ShortOutages};
 pub(crate) use update::severity_of;

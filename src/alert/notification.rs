@@ -1,20 +1,26 @@
 //! What is sent to a recipient. `views/alert/mod.rs` has the words.
 
+use super::cause::Background;
 use crate::health::{AlertSeverity, Diagnosis, DiagnosisKind, HostProblem, Success};
 use crate::lock::Key;
-use crate::records::{Job, LedgerEntry};
+use crate::records::{Job, LedgerEntry, Missed};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The contents of one message.
 pub(crate) enum AlertReport<'a> {
     StoreDown(&'a StoreDown),
-    Changes(Option<StoreUp<'a>>, &'a [KeyUpdate]),
+    Changes {
+        store_up: Option<StoreUp<'a>>,
+        batch: &'a [KeyUpdate],
+        /// The updates in all messages of the round.
+        round: &'a [KeyUpdate],
+    },
 }
 
 impl AlertReport<'_> {
     /// Returns whether the report could be split into reports about fewer keys.
     pub(crate) fn has_several_keys(&self) -> bool {
-        matches!(self, Self::Changes(_, updates) if count_notified_keys(updates) > 1)
+        matches!(self, Self::Changes { batch, .. } if count_notified_keys(batch) > 1)
     }
 }
 
@@ -71,12 +77,18 @@ pub(crate) enum Notification {
         /// Who has resolved the trouble and why, if that has ended it.
         resolution: Option<String>,
         is_service_up: bool,
+        /// Whether the store shows that the job was retired. A job that it has lost is gone too.
+        is_retired: bool,
+        background: Background,
     },
     /// The job has had new gaps of due times without a success.
     Missed(Alert),
     /// A scheduled job was started again after an interruption. A restart is independent
     /// of the key's state, so the ledger does not record it.
-    Restarted { problem: String },
+    Restarted {
+        problem: String,
+        background: Background,
+    },
     /// The key may have two jobs. This is sent once, and has no end.
     Suspected { problem: String, step: String },
     /// A host of this key, and perhaps of others, has a problem. This has no end either.
@@ -103,6 +115,9 @@ pub(crate) struct Alert {
     /// The job's masked command, and when it is next due. Whoever is woken needs both to decide what to do.
     pub command: Option<String>,
     pub next_due: Option<StoreTime>,
+    pub background: Background,
+    /// The gap, for a MISSED that nothing explains yet.
+    pub(super) lost_due_times: Option<Missed>,
     /// When the store was found to have lost a success, if that is all the trouble.
     pub(super) restore_noticed: Option<StoreTime>,
 }
@@ -120,6 +135,8 @@ impl Alert {
             log: None,
             command: None,
             next_due: None,
+            background: Background::default(),
+            lost_due_times: None,
             restore_noticed: None,
         }
     }
@@ -158,6 +175,18 @@ impl Notification {
             | Self::Restarted { .. }
             | Self::Suspected { .. }
             | Self::Host(_) => None,
+        }
+    }
+
+    pub(crate) fn background(&self) -> Option<&Background> {
+        match self {
+            Self::Trouble(alert) | Self::Reminder(alert) | Self::Missed(alert) => {
+                Some(&alert.background)
+            }
+            Self::Recovered { background, .. } | Self::Restarted { background, .. } => {
+                Some(background)
+            }
+            Self::Suspected { .. } | Self::Host(_) => None,
         }
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::memory::HostMemory;
 use super::notification::{KeyUpdate, Maintenance, StoreDown};
+use super::short_outage::ShortOutages;
 use super::update::updates_for;
 use crate::config::ConfigError;
 use crate::health::Overview;
@@ -55,6 +56,17 @@ impl StoredLedger {
             now,
         }
     }
+
+    /// Returns the keys of open incidents whose jobs have lost their schedules.
+    pub(crate) fn keys_that_may_be_retired(&self, overview: &Overview) -> Vec<Key> {
+        let mut entries = self.ledger.entries();
+        entries.retain(|key, entry| {
+            entry.open_incident().is_some()
+                && entry.had_schedule()
+                && overview.schedule_of(key).is_none()
+        });
+        entries.into_keys().collect()
+    }
 }
 
 /// What the command has read.
@@ -64,6 +76,7 @@ pub(crate) enum Reading<'a> {
         stored: StoredLedger,
         /// The watched keys that are in use. They matter only if the overview has a general block.
         in_use: &'a [Key],
+        short_outages: &'a ShortOutages,
     },
     /// A read, the lock, or a write that had to succeed, has failed at that moment.
     StoreError(&'a StoreError, Tick),
@@ -157,7 +170,8 @@ impl Round {
                 overview,
                 stored,
                 in_use,
-            } => self.plan_changes(overview, stored, in_use),
+                short_outages,
+            } => self.plan_changes(overview, stored, in_use, short_outages),
             Reading::StoreError(error, tick) => self.plan_outage(error, tick, now),
             Reading::BrokenSettings { error, is_terminal } => {
                 let is_usage = matches!(error, ConfigError::Usage(_));
@@ -180,6 +194,7 @@ impl Round {
         overview: &Overview,
         stored: StoredLedger,
         in_use: &[Key],
+        short_outages: &ShortOutages,
     ) -> RoundPlan {
         let known = stored.ledger.entries();
         let read_at = stored.now;
@@ -194,7 +209,14 @@ impl Round {
         let down_since = self.former_outage.or(self.down_since);
         self.memory.observe(overview, &known, down_since, read_at);
 
-        let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
+        let updates = updates_for(
+            &self.recipient,
+            &known,
+            overview,
+            &self.memory,
+            short_outages,
+            read_at,
+        );
         RoundPlan::Changes(Changes {
             is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),
             updates,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::short_outage::ShortOutages;
 use super::update::updates_for;
 use super::{HostMemory, Notification, severity_of};
 use crate::health::tests::overview_of;
@@ -263,7 +264,14 @@ impl Fleet {
         self.memory.last_report = Some(now);
 
         let mut sent = Vec::new();
-        for update in updates_for(&key(), &self.ledger, &overview, &self.memory, now) {
+        for update in updates_for(
+            &key(),
+            &self.ledger,
+            &overview,
+            &self.memory,
+            &ShortOutages::default(),
+            now,
+        ) {
             if update.has_unnoted_block {
                 self.amend(Service::note_block);
             }

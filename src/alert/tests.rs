@@ -354,7 +354,13 @@ struct Host {
 
 impl Effects for Host {
     fn deliver(&mut self, report: &AlertReport<'_>) -> Result<(), Error> {
-        self.has_sent_store_up |= matches!(report, AlertReport::Changes(Some(_), _));
+        self.has_sent_store_up |= matches!(
+            report,
+            AlertReport::Changes {
+                store_up: Some(_),
+                ..
+            }
+        );
         Ok(())
     }
 
@@ -393,6 +399,7 @@ fn only_a_write_ends_an_outage() {
             overview: &overview,
             stored: StoredLedger::from_copies(&[Rows::new()], StoreTime::EPOCH),
             in_use: &[],
+            short_outages: &ShortOutages::default(),
         };
         let plan = round.plan(reading, HostTime::EPOCH);
         let mut host = Host {

@@ -8,19 +8,22 @@ use super::incident::Incident;
 use super::memory::{Causes, HostMemory};
 use super::missed::NewGap;
 use super::notification::{KeyUpdate, Notification};
-use super::{hosts, restarts, unserved};
+use super::short_outage::ShortOutages;
+use super::{background, hosts, restarts, unserved};
 use crate::health::{AlertSeverity, Facts, Overview, mismatch};
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
 use crate::system::moment::StoreTime;
 
 /// Compares the keys that have a schedule, a service or trouble, and those that the recipient knows of. Returns
-/// the updates without a notification, and then the others with the most severe first.
+/// the updates without a notification, and then the others with the most severe first. Those with one
+/// cause are next to each other, so that they fall into as few batches as possible.
 pub(super) fn updates_for(
     recipient: &Key,
     known: &BTreeMap<Key, LedgerEntry>,
     overview: &Overview,
     memory: &HostMemory,
+    short_outages: &ShortOutages,
     now: StoreTime,
 ) -> Vec<KeyUpdate> {
     let forgotten: Vec<_> = memory.incidents.forgotten_keys().collect();
@@ -41,7 +44,8 @@ pub(super) fn updates_for(
         let causes = memory.causes(facts, &before);
         let mut update = advance_incident(overview, key, &before, causes, now);
         unserved::add_notifications(&mut update, facts);
-        restarts::add_notifications(&mut update, facts, recipient);
+        restarts::add_notifications(&mut update, facts, recipient, short_outages);
+        background::add_to(&mut update, facts, short_outages);
         add_suspicion(&mut update, facts, recipient);
         let notices = host_notices.remove(key).unwrap_or_default();
         update
@@ -53,13 +57,9 @@ pub(super) fn updates_for(
         }
     }
 
-    updates.sort_by_key(|update| {
-        let gravest = update
-            .notifications
-            .iter()
-            .map(Notification::severity)
-            .max();
-        gravest.map(Reverse)
+    updates.sort_by_cached_key(|update| {
+        let gravest = update.notifications.iter().max_by_key(|it| it.severity())?;
+        Some((Reverse(gravest.severity()), gravest.background().cloned()))
     });
     updates
 }
@@ -87,6 +87,7 @@ pub(super) fn advance_incident(
     let mut incident = Incident {
         facts: overview.facts(key),
         causes,
+        retired_at: overview.retirements.get(key).copied(),
         now,
         entry: before.clone(),
         notifications: Vec::new(),

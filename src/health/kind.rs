@@ -63,6 +63,17 @@ pub(crate) enum AlertSeverity {
     Critical,
 }
 
+impl AlertSeverity {
+    /// People filter their mail by this word.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Info => "INFO",
+            Self::Warning => "WARNING",
+            Self::Critical => "CRITICAL",
+        }
+    }
+}
+
 /// When `dblock alert` notifies its recipient of a kind of trouble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Alerting {

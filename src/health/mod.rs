@@ -4,6 +4,7 @@
 //! A new diagnosis needs a variant and its row in `kind.rs`, and a rule in `rules/mod.rs`.
 
 mod check;
+mod cut_off;
 mod deadlock;
 mod diagnosis;
 mod facts;
@@ -33,6 +34,6 @@ pub(crate) use past::{Past, RUNS_JUDGED, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
 pub(crate) use rules::{
-    PAST_TROUBLE_RETENTION, describe_misses, is_recent, with_advice_if_unexplained,
+    PAST_TROUBLE_RETENTION, WORKING_AGAIN, describe_misses, is_recent, with_advice_if_unexplained,
 };
 pub(crate) use service::TOLERATED_DOWNTIME;

@@ -44,6 +44,8 @@ pub(crate) struct Overview {
     pub outputs: HashMap<Key, String>,
     /// The marks of `--once` and `--order`, if one key is shown.
     pub marks: Vec<Mark>,
+    /// When jobs were retired, for those keys about which the command has asked.
+    pub retirements: HashMap<Key, StoreTime>,
     /// What could not be read, and why: the waiters or the history.
     pub unread: Option<String>,
     pub diagnoses: BTreeMap<Key, Diagnosis>,

@@ -103,7 +103,7 @@ impl Past {
     }
 
     /// Returns how many of the `failures` were not interruptions.
-    pub(super) fn uninterrupted_failures(&self) -> u32 {
+    pub(crate) fn uninterrupted_failures(&self) -> u32 {
         self.failures - self.interruptions
     }
 

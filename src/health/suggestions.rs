@@ -452,6 +452,23 @@ fn advice_if_key_is_busy(facts: Facts<'_>, kind: DiagnosisKind) -> Option<String
     ))
 }
 
+/// Returns a diagnosis without its advice about cron and the crontab, for a start that cron may well have made.
+pub(crate) fn without_advice_on_crontab(mut diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    // The advice for a follower depends on its leaders.
+    let is_follower = facts
+        .schedule
+        .is_some_and(|job| !job.options.after.is_empty());
+    if diagnosis.kind == DiagnosisKind::NotTried && !is_follower {
+        let rerun = Rerun::as_same_user_and_host(facts.last_runner());
+        return rerun.diagnosis(facts, diagnosis.kind, &diagnosis.headline);
+    }
+
+    diagnosis.follow_ups.retain(|it| it.label != IF_EDITED);
+    diagnosis
+}
+
+const IF_EDITED: &str = "edited?";
+
 /// Adds the check that finds time fields which were edited without their `--every`.
 pub(super) fn with_check_of_crontab(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
     if facts.has_overlapping_runs() {
@@ -464,7 +481,7 @@ pub(super) fn with_check_of_crontab(diagnosis: Diagnosis, facts: Facts<'_>) -> D
     );
     let condition = "if its crontab line was edited";
     diagnosis.with_follow_up(FollowUp::new(
-        "edited?",
+        IF_EDITED,
         condition,
         NextStep::Command(check),
     ))

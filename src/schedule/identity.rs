@@ -102,7 +102,7 @@ fn program(command: &str) -> &str {
 }
 
 /// Returns a host's name as the journal has it.
-pub(super) fn short_host(host: &str) -> String {
+pub(crate) fn short_host(host: &str) -> String {
     shortened(without_domain(host), NAME_MAX)
 }
 

@@ -126,6 +126,7 @@ mod commands {
     mod alert;
     mod alert_channels;
     mod alert_without_writes;
+    mod alert_words;
     mod block;
     mod block_with_command;
     mod check;

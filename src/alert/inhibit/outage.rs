@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::alert::cause::SharedCause;
 use crate::health::suggestions::Rerun;
 use crate::health::{Diagnosis, DiagnosisKind, Facts, Overview, Symptom};
 use crate::lock::{Holder, Key, Kind, State};
@@ -191,18 +192,18 @@ impl Outage {
         is_due_again_soon || (may_be_waiting && job.now.since(self.ended) < RECOVERY_WINDOW)
     }
 
-    /// Returns the diagnosis of a job that needs a person, with the outage as its cause, unless the job
-    /// had lost a run before that.
+    /// Returns whether a job's trouble has begun with the outage, and not with an earlier due time.
+    pub(in crate::alert) fn has_caused_trouble(&self, facts: Facts<'_>) -> bool {
+        let first_open = facts.schedule.map(|state| state.first_open_due_time());
+        first_open.is_none_or(|due| due >= self.last_seen) || self.has_stopped_a_run(facts)
+    }
+
+    /// Returns the diagnosis of a job that needs a person, with the outage as its cause.
     pub(in crate::alert) fn diagnosis_with_cause(
         &self,
         diagnosis: &Diagnosis,
         facts: Facts<'_>,
     ) -> Diagnosis {
-        let first_open = facts.schedule.map(|state| state.first_open_due_time());
-        if first_open.is_some_and(|due| due < self.last_seen) && !self.has_stopped_a_run(facts) {
-            return diagnosis.clone();
-        }
-
         let outage = self.describe(facts.now);
         match self.lost_due_time(facts) {
             Some(due) if diagnosis.kind == DiagnosisKind::NotTried => {
@@ -228,6 +229,12 @@ impl Outage {
                 .schedule
                 .is_some_and(|state| state.next_due(gap.first) >= self.last_seen);
         (gap.first >= self.last_seen || may_be_stopped) && gap.first <= self.ended
+    }
+
+    pub(in crate::alert) fn as_cause(&self, now: HostTime) -> SharedCause {
+        SharedCause::Outage {
+            description: self.describe(now),
+        }
     }
 
     pub(in crate::alert) fn describe(&self, now: HostTime) -> String {

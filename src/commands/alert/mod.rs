@@ -16,8 +16,10 @@ use self::files::{MemoryFile, OutageMark};
 use self::recipient::{Recipient, Undelivered};
 use self::unmatched::UnmatchedPatterns;
 use super::listing::{
-    FormerKeys, KeyPatterns, Purpose, RowFilter, keys_in_use, read_overview_with_output, read_runs,
+    FormerKeys, KeyPatterns, Purpose, RowFilter, keys_in_use, read_overview_with_output,
+    read_retirements, read_runs,
 };
+use super::local::short_outages::ShortOutageFile;
 use super::session::{FEW_KEYS, Session};
 use super::shared::batches::for_each_batch;
 use super::shared::short_lease::ShortLease;
@@ -264,10 +266,16 @@ impl Host {
             in_use.retain(|key| filter.shows_key(key));
         }
 
+        let gone = stored.keys_that_may_be_retired(&overview);
+        overview.retirements = read_retirements(&mut self.session, &gone);
+        let store = &*self.session.settings()?.endpoint;
+        let short_outages = ShortOutageFile::new(store, &self.recipient.host).read();
+
         let reading = Reading::Keys {
             overview: &overview,
             stored,
             in_use: &in_use,
+            short_outages: &short_outages,
         };
         Ok(round.plan(reading, clock::host_time()))
     }

@@ -14,6 +14,7 @@ use anyhow::{Context, Error};
 use super::claim::probe::BlockerProbe;
 use super::claim::shortened_key::warn_if_shortened;
 use super::local::host;
+use super::local::short_outages::ShortOutageFile;
 use crate::cli::{LockArgs, WakeArg};
 use crate::commands::rerun;
 use crate::config::{self, Settings};
@@ -184,6 +185,10 @@ impl Claim {
             warn_if_shortened(&self.key, settings, console);
         }
 
+        let mut short_outages = None;
+        if self.kind == Kind::Run {
+            short_outages = Some(ShortOutageFile::new(&*settings.endpoint, &claimant.host));
+        }
         let wanted = self.acquire_options(claimant, start, settings);
         let mut command = WaitingCommand {
             key: &self.key,
@@ -202,6 +207,7 @@ impl Claim {
             is_watched: console.shows_waiting_to_a_person(),
             probe: BlockerProbe::new(settings),
             on_outage,
+            short_outages,
         };
         let obtained = obtain_in_turns(wanted, turns.as_mut(), events, &mut command)?;
 
@@ -216,6 +222,9 @@ impl Claim {
             let start = obtained.scheduled_start.as_ref();
             let sighting = self.record_refusal(refusal, start, |call| events.send_call(call));
             events.close_store_after(sighting);
+            if let Refusal::Failed(error) | Refusal::WaitEndedInOutage(error) = refusal {
+                command.note_outage(error);
+            }
         }
         Ok(obtained)
     }
@@ -302,9 +311,16 @@ struct WaitingCommand<'a, 'start> {
     is_watched: bool,
     probe: BlockerProbe<'a>,
     on_outage: Option<OnOutage<'start>>,
+    short_outages: Option<ShortOutageFile>,
 }
 
 impl WaitingCommand<'_, '_> {
+    fn note_outage(&self, error: &StoreError) {
+        if let Some(file) = &self.short_outages {
+            file.note_error(error);
+        }
+    }
+
     /// Says once that a scheduled start lets other hosts go first.
     fn log_head_start(&mut self, machine: &Acquisition) {
         let Some(start) = machine.scheduled_start() else {
@@ -406,6 +422,7 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
     }
 
     fn on_outage(&mut self, error: &StoreError, age: Duration, events: &mut Events) -> Option<Sig> {
+        self.note_outage(error);
         self.on_outage.as_mut()?(error, age, events)
     }
 

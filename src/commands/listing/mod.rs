@@ -4,6 +4,7 @@ mod filter;
 mod former_keys;
 mod patterns;
 mod reader;
+mod retirements;
 mod rows;
 mod runs;
 mod similar_keys;
@@ -16,6 +17,7 @@ pub(super) use self::reader::{
     read_lock_table, read_outputs, read_overview, read_overview_with_output,
     read_overview_without_history,
 };
+pub(super) use self::retirements::read_retirements;
 pub(super) use self::rows::{for_each_row, waiters};
 pub(super) use self::runs::{is_by_other_command, last_success, read_runs};
 pub(super) use self::similar_keys::{

@@ -5,4 +5,5 @@ pub(super) mod destination;
 pub(super) mod host;
 pub(super) mod programs;
 pub(super) mod scheduled_start;
+pub(super) mod short_outages;
 pub(super) mod state_file;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::result::RunResult;
 use super::spec::RunSpec;
+use crate::alert::ShortOutages;
 use crate::job::outcome::{Outcome, StartFault, Unstarted};
 use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
 use crate::lease::Loss;
@@ -18,6 +19,7 @@ use crate::records::Condition;
 use crate::schedule::ScheduledStart;
 use crate::store::RunContext;
 use crate::system::clock::{self, Tick};
+use crate::system::moment::HostTime;
 use crate::system::signals;
 
 /// The pause before an overlapping run says again that it is still going, if the store has not answered.
@@ -30,6 +32,8 @@ pub(crate) struct HeldRun {
     /// The time from dblock's start to the grant.
     pub(super) waited: Duration,
     pub(super) renewals: u64,
+    /// When the store has failed this run.
+    pub(super) short_outages: ShortOutages,
     claimant: Claimant,
     /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
@@ -62,6 +66,7 @@ impl HeldRun {
             start,
             waited,
             renewals: 0,
+            short_outages: ShortOutages::default(),
             claimant,
             granted_at,
             gone_at: None,
@@ -129,9 +134,14 @@ impl HeldRun {
         !(may_overlap && matches!(why, Survivors::Leftovers))
     }
 
-    pub(crate) fn on_note(&mut self, note: &Note) {
-        if let Note::Renewed(_) = note {
-            self.renewals += 1;
+    pub(crate) fn on_note(&mut self, note: &Note, now: HostTime) {
+        match note {
+            Note::Renewed(_) => self.renewals += 1,
+            Note::RenewalFailed(_)
+            | Note::StillRecording(..)
+            | Note::RecordingAfterExpiry(..)
+            | Note::NotReleased(..) => self.short_outages.note(now),
+            _ => {}
         }
     }
 

@@ -40,6 +40,7 @@ use super::claim::nested::enclosing_lease;
 use super::claim::pause::refuse_if_paused;
 use super::claim::refusal::RefusalKind;
 use super::local::daily_mail::DailyMail;
+use super::local::short_outages::ShortOutageFile;
 use super::session::Session;
 use crate::cli::RunOptions;
 use crate::config;
@@ -149,7 +150,8 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             spec.adopt_granted_ttl(args, granted.ttl);
             let (who, start) = (setup.claimant.clone(), obtained.scheduled_start);
             let run = HeldRun::new(spec, who.clone(), start, granted, waited);
-            let exit = Runner::new(run, setup, settings).run_job(mail)?;
+            let short_outages = ShortOutageFile::new(store, &who.host);
+            let exit = Runner::new(run, setup, settings).run_job(mail, &short_outages)?;
             if exit.status() == Some(0) && args.every.is_none() && output::is_interactive() {
                 // The run is over, so a store that can't be read now changes nothing.
                 other_command::warn_if_job_needs_resolving(session, &args.lock.key, &who).ok();

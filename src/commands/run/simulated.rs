@@ -100,7 +100,7 @@ impl GrantedRun {
     }
 
     pub(crate) fn say(&mut self, note: &Note) {
-        self.held.on_note(note);
+        self.held.on_note(note, clock::host_time());
         self.console.print_note(&self.held.spec.claim.key, note);
     }
 

@@ -35,7 +35,7 @@ impl Job {
     /// Returns the last run if it was interrupted: its job began, has no result, and is not
     /// running. `holders` must come from the same read as the records. An invocation that holds the
     /// lock can pass none.
-    pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
+    pub(crate) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
         let run = self.last_run()?;
         if !run.had_job || run.end == RecordedRunState::HasResult {
             return None;

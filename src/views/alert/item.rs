@@ -2,14 +2,14 @@
 
 use serde::Serialize;
 
-use crate::alert::{Alert, Notification};
-use crate::health::{AlertSeverity, Diagnosis, HostProblem};
+use crate::alert::{Alert, Background, KeyUpdate, Notification};
+use crate::health::{AlertSeverity, Diagnosis, HostProblem, WORKING_AGAIN};
 use crate::lock::Key;
 use crate::output::Screen;
 use crate::output::text::{format_time_with_zone, rfc3339, sanitize, shortened_to_bytes};
 use crate::system::moment::HostTime;
 use crate::views::job_output::excerpt;
-use crate::views::status::{diagnosis_paragraph_with_facts, render_remark};
+use crate::views::status::{diagnosis_paragraph_with_facts, render_remark, render_restated};
 
 /// The most bytes of a headline that is sent alone. The longest key takes half of them.
 const HEADLINE_BYTES_MAX: usize = 500;
@@ -40,7 +40,7 @@ pub(super) enum AlertEvent {
 pub(super) struct AlertItem {
     pub(super) event: AlertEvent,
     pub(super) severity: AlertSeverity,
-    key: Option<Key>,
+    pub(super) key: Option<Key>,
     diagnosis: Option<String>,
     /// One line.
     summary: String,
@@ -55,9 +55,17 @@ pub(super) struct AlertItem {
     /// The diagnosis in full, if the item has one.
     #[serde(skip)]
     details: Option<Diagnosis>,
-    /// The words for a subject, if the item is about a host.
+    /// The words for a subject, unless the key and the diagnosis make them.
     #[serde(skip)]
-    host_title: Option<String>,
+    title: Option<String>,
+    /// The first line in the text, if it says more than `summary`.
+    #[serde(skip)]
+    line: Option<String>,
+    /// How a job has recovered, or what was restarted: the end of `summary`.
+    #[serde(skip)]
+    sentence: String,
+    #[serde(skip)]
+    pub(super) background: Background,
 }
 
 impl AlertItem {
@@ -80,12 +88,64 @@ impl AlertItem {
             next_due: None,
             facts: Vec::new(),
             details: None,
-            host_title: None,
+            title: None,
+            line: None,
+            sentence: String::new(),
+            background: Background::default(),
         }
     }
 
-    /// `now` is this host's time of day.
-    pub(super) fn from_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
+    /// Returns one item for each notification, as the JSON has them. `now` is this host's time of day.
+    pub(super) fn all_of(update: &KeyUpdate, now: HostTime) -> Vec<Self> {
+        let item = |notification: &Notification| Self {
+            background: notification.background().cloned().unwrap_or_default(),
+            ..Self::from_notification(&update.key, notification, now)
+        };
+        update.notifications.iter().map(item).collect()
+    }
+
+    /// Returns the items as the text has them: a recovery is one with its restart or its gap.
+    pub(super) fn shown_of(update: &KeyUpdate, now: HostTime) -> Vec<Self> {
+        let mut items = Self::all_of(update, now);
+        let find = |test: fn(&Notification) -> bool| update.notifications.iter().position(test);
+        let gap = find(|it| matches!(it, Notification::Missed(_)));
+        let restart = find(|it| matches!(it, Notification::Restarted { .. }));
+        let Some(place) = find(is_recovery_without_help) else {
+            return items;
+        };
+
+        let recovery = items[place].clone();
+        let ends_restart = recovery.diagnosis.as_deref() == Some(Notification::RESTARTED);
+        match (gap, restart) {
+            (_, Some(restart)) if ends_restart => items[restart].end_with(&recovery),
+            (Some(gap), _) => items[gap].begin_gap_with(&recovery, &update.key),
+            (None, Some(restart)) => items[restart].begin_restart_with(&recovery, &update.key),
+            (None, None) => return items,
+        }
+        items.remove(place);
+        items
+    }
+
+    fn end_with(&mut self, recovery: &Self) {
+        self.line = Some(format!("{}. {}", self.summary, recovery.sentence));
+    }
+
+    /// Whoever was paged looks for the word RECOVERED, so it comes first.
+    fn begin_gap_with(&mut self, recovery: &Self, key: &Key) {
+        let headline = self.details.as_ref().map_or("", |it| &it.headline);
+        self.line = Some(match headline.strip_prefix(WORKING_AGAIN) {
+            Some(rest) => format!("{}{rest}", recovery.summary),
+            None => format!("{}; {headline}", recovery.summary),
+        });
+        self.title = Some(format!("{key} RECOVERED after missed runs"));
+    }
+
+    fn begin_restart_with(&mut self, recovery: &Self, key: &Key) {
+        self.line = Some(format!("{}. {}", recovery.summary, self.sentence));
+        self.title = Some(format!("{key} RECOVERED after a restart"));
+    }
+
+    fn from_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
         match notification {
             Notification::Trouble(alert) => Self::from_alert(AlertEvent::Trouble, key, alert, now),
             Notification::Reminder(alert) => {
@@ -96,6 +156,8 @@ impl AlertItem {
                 success,
                 resolution,
                 is_service_up,
+                is_retired,
+                ..
             } => {
                 let how = match (resolution, success) {
                     _ if *is_service_up => "The service is up again".to_owned(),
@@ -109,17 +171,32 @@ impl AlertItem {
                     }
                     (None, None) => "The job no longer needs attention".to_owned(),
                 };
-                Self::for_recovery(key, from, &how)
+
+                let item = Self::for_recovery(key, from, &how);
+                match resolution {
+                    _ if *is_service_up => item,
+                    _ if *is_retired => {
+                        let how =
+                            format!("The job is no longer watched; its last problem was {from}");
+                        item.restated(key, "RETIRED", &how)
+                    }
+                    Some(by_whom) => {
+                        item.restated(key, "RESOLVED", &format!("{from} was resolved {by_whom}"))
+                    }
+                    None => item,
+                }
             }
             Notification::Missed(alert) => Self::from_alert(AlertEvent::Missed, key, alert, now),
-            Notification::Restarted { problem } => {
+            Notification::Restarted { problem, .. } => {
                 let name = Notification::RESTARTED;
                 let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
-                let summary = format!("{key}: {name}. {}{rest}", first.to_uppercase());
+                let sentence = format!("{}{rest}", first.to_uppercase());
+                let summary = format!("{key}: {name}. {sentence}");
                 let step = "check whether part of the work was done twice";
                 Self {
                     key: Some(key.clone()),
                     diagnosis: Some(name.to_owned()),
+                    sentence,
                     ..Self::new(
                         AlertEvent::Trouble,
                         notification.severity(),
@@ -148,7 +225,7 @@ impl AlertItem {
         };
         Self {
             key,
-            host_title: Some(format!("{} {}", problem.host, problem.kind.title())),
+            title: Some(format!("{} {}", problem.host, problem.kind.title())),
             ..Self::new(
                 AlertEvent::Suspected,
                 AlertSeverity::Info,
@@ -172,18 +249,15 @@ impl AlertItem {
 
         let diagnosis = &alert.diagnosis;
         Self {
-            event,
-            severity: alert.severity,
             key: Some(key.clone()),
             diagnosis: Some(diagnosis.kind.to_string()),
-            summary: sanitize(&format!("{key}: {diagnosis}")),
             next_step: Some(diagnosis.advice()),
             output: alert.output.clone(),
             command: alert.command.as_deref().map(sanitize),
             next_due: alert.next_due.and_then(rfc3339),
             facts,
             details: Some(diagnosis.clone()),
-            host_title: None,
+            ..Self::new(event, alert.severity, &format!("{key}: {diagnosis}"), None)
         }
     }
 
@@ -197,7 +271,17 @@ impl AlertItem {
         Self {
             key: Some(key.clone()),
             diagnosis: Some(trouble.to_owned()),
+            sentence: how.to_owned(),
             ..Self::new(AlertEvent::Recovered, AlertSeverity::Info, &summary, None)
+        }
+    }
+
+    /// Gives a recovery another word in the text and the subject.
+    fn restated(self, key: &Key, word: &str, sentence: &str) -> Self {
+        Self {
+            title: Some(format!("{key} {word}")),
+            line: Some(format!("{key}: {word}. {sentence}")),
+            ..self
         }
     }
 
@@ -215,20 +299,28 @@ impl AlertItem {
     }
 
     fn paragraph(&self, quoted: &[String], screen: Option<Screen>) -> String {
+        let severity = self.severity.label();
+        let line = format!(
+            "{severity}: {}",
+            self.line.as_ref().unwrap_or(&self.summary)
+        );
         let (Some(key), Some(diagnosis)) = (&self.key, &self.details) else {
-            return render_remark(&self.summary, self.next_step.as_deref(), screen);
+            return render_remark(&line, self.next_step.as_deref(), screen);
         };
+        if self.line.is_some() {
+            return render_restated(&line, diagnosis, screen);
+        }
 
         let name = match self.event {
-            AlertEvent::Reminder => format!("Reminder: {key}"),
-            _ => key.to_string(),
+            AlertEvent::Reminder => format!("{severity}: Reminder: {key}"),
+            _ => format!("{severity}: {key}"),
         };
         diagnosis_paragraph_with_facts(&self.facts, &name, diagnosis, quoted, screen)
     }
 
     /// Returns a few words for a subject or a list. The sending `host` knows only of its own access to the store.
     pub(super) fn title(&self, host: &str) -> String {
-        if let Some(title) = &self.host_title {
+        if let Some(title) = &self.title {
             return sanitize(title);
         }
 
@@ -244,4 +336,16 @@ impl AlertItem {
             None => sanitize(what),
         }
     }
+}
+
+/// Returns whether a job works again, as opposed to having been resolved or retired.
+fn is_recovery_without_help(notification: &Notification) -> bool {
+    matches!(
+        notification,
+        Notification::Recovered {
+            resolution: None,
+            is_retired: false,
+            ..
+        }
+    )
 }

@@ -1,12 +1,16 @@
 //! The message of `dblock alert`, as text and as JSON.
 
 mod item;
+mod outline;
+#[cfg(test)]
+mod tests;
 
 use std::cmp::Reverse;
 
 use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem, Detail};
+use self::outline::{DESCRIBED_MAX, Outline};
 use crate::alert::{AlertReport, KeyUpdate, Maintenance, StoreDown, StoreUp};
 use crate::health::AlertSeverity;
 use crate::output::Screen;
@@ -15,13 +19,9 @@ use crate::output::text::{
 };
 use crate::system::moment::HostTime;
 
-/// How many items the text describes in full.
-const DESCRIBED_MAX: usize = 20;
 /// The most bytes of text in a batch. Slack cuts a message at 40 000 characters, and escaping can
 /// make a text five times as long.
 const BATCH_BYTES: usize = 8000;
-/// How many items the subject names.
-const SUBJECT_ITEMS_MAX: usize = 3;
 /// The most bytes in a line. A mail may have 998 (RFC 5322, 2.1.1), and Exim bounces one with more.
 const LINE_BYTES_MAX: usize = 990;
 /// Leaves room in the line for the header's name, or for the error that quotes the subject.
@@ -34,6 +34,8 @@ pub(crate) struct Message {
     pub text: String,
     host: String,
     changes: Vec<AlertItem>,
+    #[serde(skip)]
+    outline: Outline,
     #[serde(skip)]
     detail: Detail,
 }
@@ -85,31 +87,42 @@ fn store_down_item(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
 impl Message {
     /// Returns `None` if there is nothing to report. `now` is this host's time of day.
     pub(crate) fn from_report(host: &str, report: &AlertReport<'_>, now: HostTime) -> Option<Self> {
-        let mut items = match report {
-            AlertReport::StoreDown(down) => vec![store_down_item(down, host, now)],
-            AlertReport::Changes(up, updates) => {
-                let mut items = Vec::new();
-                if let Some(up) = up {
-                    items.push(store_up_item(up, host, now));
-                }
-                items.extend(updates.iter().flat_map(|update| items_of(update, now)));
-                items
+        let (about_store, batch, round) = match report {
+            AlertReport::StoreDown(down) => {
+                (Some(store_down_item(down, host, now)), &[][..], &[][..])
+            }
+            AlertReport::Changes {
+                store_up,
+                batch,
+                round,
+            } => {
+                let item = store_up.as_ref().map(|up| store_up_item(up, host, now));
+                (item, *batch, *round)
             }
         };
-        if items.is_empty() {
+
+        let mut changes = Vec::from_iter(about_store);
+        let mut shown = changes.clone();
+        for update in batch {
+            changes.extend(AlertItem::all_of(update, now));
+            shown.extend(AlertItem::shown_of(update, now));
+        }
+        if changes.is_empty() {
             return None;
         }
 
-        items.sort_by_key(|item| (item.event, Reverse(item.severity)));
-        Some(Self::new(items, host, Detail::Full))
+        changes.sort_by_key(|item| (item.event, Reverse(item.severity)));
+        let outline = Outline::new(shown, round, host, now);
+        Some(Self::new(changes, outline, host, Detail::Full))
     }
 
-    fn new(items: Vec<AlertItem>, host: &str, detail: Detail) -> Self {
+    fn new(changes: Vec<AlertItem>, outline: Outline, host: &str, detail: Detail) -> Self {
         Self {
-            subject: subject(&items, host),
-            text: body(&items, host, detail, None),
+            subject: shortened_to_bytes(&sanitize(&outline.subject()), SUBJECT_BYTES_MAX),
+            text: body(&outline, detail, None),
             host: host.to_owned(),
-            changes: items,
+            changes,
+            outline,
             detail,
         }
     }
@@ -117,9 +130,16 @@ impl Message {
     /// Returns the messages that say the same more briefly: first one without the jobs' output, and then
     /// one headline for each change. There are none if this is a headline already.
     pub(crate) fn shorter_messages(&self) -> Vec<Self> {
-        let without_output = Self::new(self.changes.clone(), &self.host, Detail::WithoutOutput);
-        let headline =
-            |item: &AlertItem| Self::new(vec![item.clone()], &self.host, Detail::Headline);
+        let without_output = Self::new(
+            self.changes.clone(),
+            self.outline.clone(),
+            &self.host,
+            Detail::WithoutOutput,
+        );
+        let headline = |item: &AlertItem| {
+            let outline = self.outline.of_only(item.clone());
+            Self::new(vec![item.clone()], outline, &self.host, Detail::Headline)
+        };
 
         let mut shorter = match self.detail {
             Detail::Full if without_output.text != self.text => vec![without_output],
@@ -133,11 +153,11 @@ impl Message {
 
     /// Returns the text, wrapped if it goes to a terminal.
     pub(crate) fn text_for(&self, screen: Option<Screen>) -> String {
-        body(&self.changes, &self.host, self.detail, screen)
+        body(&self.outline, self.detail, screen)
     }
 }
 
-/// Splits updates into batches that each make a short message, in which every item is described.
+/// Splits updates into batches that each make a short message, in which every change is described.
 /// There is at least one batch. `reserved` is the number of other items in the first message.
 pub(crate) fn split_into_batches(
     updates: &[KeyUpdate],
@@ -150,19 +170,19 @@ pub(crate) fn split_into_batches(
     let mut bytes = 0;
 
     for (index, update) in updates.iter().enumerate() {
-        let items: Vec<_> = items_of(update, now).collect();
-        let own_bytes: usize = items
+        let own_count = update.notifications.len();
+        let own_bytes: usize = AlertItem::shown_of(update, now)
             .iter()
             .map(|item| item.text(Detail::Full, None).len() + 1)
             .sum();
-        let fits = count + items.len() <= DESCRIBED_MAX && bytes + own_bytes <= BATCH_BYTES;
+        let fits = count + own_count <= DESCRIBED_MAX && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
             batches.push(&updates[first..index]);
             first = index;
             count = 0;
             bytes = 0;
         }
-        count += items.len();
+        count += own_count;
         bytes += own_bytes;
     }
 
@@ -170,38 +190,8 @@ pub(crate) fn split_into_batches(
     batches
 }
 
-fn items_of(update: &KeyUpdate, now: HostTime) -> impl Iterator<Item = AlertItem> {
-    update
-        .notifications
-        .iter()
-        .map(move |notification| AlertItem::from_notification(&update.key, notification, now))
-}
-
-fn subject(items: &[AlertItem], host: &str) -> String {
-    let mut names: Vec<_> = items
-        .iter()
-        .take(SUBJECT_ITEMS_MAX)
-        .map(|item| item.title(host))
-        .collect();
-    if items.len() > SUBJECT_ITEMS_MAX {
-        names.push(format!("and {} more", items.len() - SUBJECT_ITEMS_MAX));
-    }
-    let subject = sanitize(&format!("dblock: {}", names.join(", ")));
-    shortened_to_bytes(&subject, SUBJECT_BYTES_MAX)
-}
-
-/// Returns a paragraph for each of the first items, and a line for each of the others.
-fn body(items: &[AlertItem], host: &str, detail: Detail, screen: Option<Screen>) -> String {
-    let (described, others) = items.split_at(items.len().min(DESCRIBED_MAX));
-    let mut paragraphs: Vec<_> = described
-        .iter()
-        .map(|item| item.text(detail, screen))
-        .collect();
-    if !others.is_empty() {
-        paragraphs.push(others.iter().map(|item| item.title(host) + "\n").collect());
-    }
-
-    let text = paragraphs.join("\n");
+fn body(outline: &Outline, detail: Detail, screen: Option<Screen>) -> String {
+    let text = outline.text(detail, screen);
     match screen {
         Some(_) => text,
         None => text.lines().map(folded).collect(),

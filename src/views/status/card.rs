@@ -110,6 +110,18 @@ pub(crate) fn render_remark(sentence: &str, step: Option<&str>, screen: Option<S
     card.text
 }
 
+/// Returns the steps of a diagnosis below another sentence than its own.
+pub(crate) fn render_restated(
+    sentence: &str,
+    diagnosis: &Diagnosis,
+    screen: Option<Screen>,
+) -> String {
+    let mut card = Card::new(&"", None, screen);
+    card.add_line(sentence);
+    card.add_steps(diagnosis);
+    card.text
+}
+
 /// Returns a diagnosis with its steps, and with the last line of the job's `output`. Every command
 /// that shows a diagnosis as text uses this layout.
 pub(crate) fn diagnosis_paragraph(

@@ -7,7 +7,7 @@ mod locks;
 
 pub(crate) use self::card::{
     INDENT, diagnosis_paragraph, diagnosis_paragraph_with_facts, headline, render_card,
-    render_remark, short_cards,
+    render_remark, render_restated, short_cards,
 };
 pub(crate) use self::json::{Diagnosed, ScheduleJson, ServiceJson};
 pub(crate) use self::list::{KeyedLine, keyed_lines, list_text};

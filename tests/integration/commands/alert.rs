@@ -98,7 +98,7 @@ fn many_hosts_report_each_change_once(fleet: &Fleet) {
         panic!("not one message");
     };
     assert!(
-        trouble.starts_with(&format!("{}: FAILING.", fleet.key)),
+        trouble.starts_with(&format!("CRITICAL: {}: FAILING.", fleet.key)),
         "{trouble}"
     );
     assert!(trouble.contains("do now"), "{trouble}");
@@ -188,7 +188,7 @@ fn ledger_holds_more_keys_than_one_row(fleet: &Fleet) {
     for number in 0..KEYS {
         fleet.dblock(&format!("retire $K-{number}")).code(0);
     }
-    assert_eq!(fleet.notifications().matches("RECOVERED").count(), KEYS);
+    assert_eq!(fleet.notifications().matches("RETIRED").count(), KEYS);
     assert_eq!(fleet.notifications(), "");
 }
 
@@ -231,17 +231,15 @@ fn a_flapping_job_is_one_incident(fleet: &Fleet) {
 }
 
 fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
-    let retire = |diagnosis: &str| {
+    let retire = |diagnosis: &str, has_proof: bool| {
         wait::until("the trouble", || {
             let notifications = fleet.notifications();
             wait::check(notifications.contains(diagnosis), notifications)
         });
         fleet.dblock("retire $K").code(0).quiet();
-        assert!(
-            fleet
-                .notifications()
-                .contains(&format!("RECOVERED from {diagnosis}"))
-        );
+        let end = fleet.notifications();
+        let word = if has_proof { "RETIRED" } else { "RECOVERED" };
+        assert!(end.contains(word) && end.contains(diagnosis), "{end}");
         let status = fleet.dblock("status --match $K");
         assert!(!status.text().contains(diagnosis), "{status:?}");
         fleet.dblock("retire $K").code(77);
@@ -251,7 +249,7 @@ fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
         if options == HOURLY || has_history {
             fleet.fails(options);
             fleet.fails(options);
-            retire("FAILING");
+            retire("FAILING", true);
         }
     }
     if has_history {
@@ -261,7 +259,8 @@ fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
         // These servers end a lease by themselves. A grant that comes too late is tried again.
         once_answered(wait::LIMIT, || fleet.dblock("acquire --key $K --ttl 2s")).code(0);
     }
-    retire("HOST DIED");
+    // Without a schedule or a history, a store that has lost the key looks the same.
+    retire("HOST DIED", has_history);
 }
 
 fn a_failure_that_is_mended_within_a_long_grace_is_not_reported(fleet: &Fleet) {
@@ -374,7 +373,7 @@ fn reminder_comes_after_a_day_and_a_healed_miss_is_reported(fleet: &Fleet) {
         fleet
             .at("01-06 04:30")
             .notifications()
-            .starts_with("Reminder: ")
+            .starts_with("CRITICAL: Reminder: ")
     );
     assert!(fleet.at("01-07 02:00").runs(NIGHTLY));
     let notifications = fleet.notifications();
@@ -431,7 +430,7 @@ fn text_reaches_the_command_as_data() {
     let alerted = alert.run().code(0).stdout("");
     assert_eq!(
         alerted.stderr_text(),
-        format!("dblock: {} FAILING \n", fleet.key)
+        format!("dblock: CRITICAL: {} FAILING \n", fleet.key)
     );
     let message: serde_json::Value =
         serde_json::from_slice(&fs::read(json).expect("a file")).expect("JSON");

@@ -157,7 +157,7 @@ fn timing_a_single_change_loses_its_output_and_then_all_but_its_headline() {
             panic!("{:?}", delivery.accepted);
         };
         let text = text_of(message);
-        assert!(text.starts_with("job-0: FAILING."), "{text}");
+        assert!(text.starts_with("CRITICAL: job-0: FAILING."), "{text}");
         assert!(!text.contains("eee"), "{text}");
         assert_eq!(text.contains("do now"), has_advice, "{text}");
         assert_eq!(message["stdin"], text);

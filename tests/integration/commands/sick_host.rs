@@ -38,7 +38,7 @@ fn a_host_with_a_wrong_password_speaks_only_of_itself_and_mails_once_a_day() {
         "dblock alert --command 'echo $DBLOCK_SUBJECT; cat'",
     )
     .says(&[
-        "dblock: web-2 cannot use the store\n",
+        "dblock: CRITICAL: web-2 cannot use the store\n",
         "'dblock status' on another host",
     ]);
 }

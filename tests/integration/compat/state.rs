@@ -130,7 +130,7 @@ pub(super) fn a_retired_job_stays_recovered(pairing: Pairing) {
         }
         assert!(alert_on(old).text().contains("FAILING"));
         new.ok("retire k");
-        assert!(alert_on(new).text().contains("RECOVERED"));
+        assert!(alert_on(new).text().contains("RETIRED"));
         for host in [old, new, old] {
             alert_on(host).stdout("").quiet();
         }

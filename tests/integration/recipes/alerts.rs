@@ -120,7 +120,7 @@ fn mail() {
     assert_eq!(by_cron.run().code(0).text().matches("FAILING").count(), 2);
     let line = cron_command(recipe_in(PAGE, "Mail")[0]);
     host.call(&line).run().code(0).quiet().stdout("");
-    let start = "mail -s dblock: etl-orders FAILING data@example.com\netl-orders: FAILING.";
+    let start = "mail -s dblock: CRITICAL: etl-orders FAILING data@example.com\nCRITICAL: etl-orders: FAILING.";
     assert!(host.calls().starts_with(start), "{}", host.calls());
     assert!(!host.calls().contains("report"), "{}", host.calls());
 }
@@ -143,7 +143,7 @@ fn slack() {
         assert_eq!(body[option], false, "{body}");
     }
     let text = body["text"].as_str().expect("a text");
-    assert!(text.starts_with("report: FAILING."), "{text}");
+    assert!(text.starts_with("CRITICAL: report: FAILING."), "{text}");
     assert!(
         text.contains("| &lt;!channel&gt; &amp; \"all\"\n"),
         "{text}"

@@ -88,7 +88,7 @@ fn each_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
 
     host.call(retire).run().code(0);
     let end = round();
-    assert_eq!(end.matches(": RECOVERED").count(), 2, "{end}");
+    assert_eq!(end.matches(": RETIRED").count(), 2, "{end}");
     assert_eq!(round(), "");
     host.call("dblock status --check").run().code(0);
 }
@@ -102,7 +102,7 @@ fn a_test_alert_reaches_an_entry_with_a_pattern() {
     let entry = format!("dblock alert {}", inline_code(TASKS, "--match 'invoices"));
     let name = inline_code(TASKS, "invoices-");
 
-    for (command, status, news) in [(fail, 1, ": FAILING"), (retire, 0, ": RECOVERED")] {
+    for (command, status, news) in [(fail, 1, ": FAILING"), (retire, 0, ": RETIRED")] {
         let command = command.replace("test-alert", name);
         host.call(&command).run().code(status);
         let round = host.call(&entry).run().code(0);

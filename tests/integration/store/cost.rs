@@ -174,7 +174,10 @@ fn alert_finds_a_failing_job_among_more_old_keys_than_it_reads() {
         store.run("sync").job("false").run().code(1);
     }
     let alert = store.dblock().arg("alert").run().code(0);
-    assert!(alert.text().starts_with("sync: FAILING"), "{alert:?}");
+    assert!(
+        alert.text().starts_with("CRITICAL: sync: FAILING"),
+        "{alert:?}"
+    );
     let all = store.dblock().args(["status", "--all"]).run().code(0);
     assert_eq!(all.text().matches("build-").count(), 1200);
 }

@@ -424,6 +424,7 @@ fn leftovers(directory: &Path) -> Vec<PathBuf> {
     let of_entry = |entry: fs::DirEntry| match &*entry.file_name().to_string_lossy() {
         ".local" | "state" | "dblock" if entry.path().is_dir() => leftovers(&entry.path()),
         name if name.contains("-memory-") || is_about_mail(name) => Vec::new(),
+        name if name.starts_with("dblock-unreached-") => Vec::new(),
         _ => vec![entry.path()],
     };
     entries.flatten().flat_map(of_entry).collect()

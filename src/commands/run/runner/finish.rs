@@ -1,6 +1,7 @@
 //! What follows the job: its output, its last records, the mail, the report and the hooks.
 
 use super::Runner;
+use crate::commands::local::short_outages::ShortOutageFile;
 use crate::commands::rerun;
 use crate::commands::run::epilogue::Hook;
 use crate::commands::run::finished_run::FinishedRun;
@@ -16,6 +17,7 @@ impl Runner {
     pub(in crate::commands::run) fn run_job(
         mut self,
         mail: Option<RunMail>,
+        short_outages: &ShortOutageFile,
     ) -> Result<Exit, Error> {
         let console = self.setup.console;
         let report = self.run.spec.epilogue.report.as_ref();
@@ -44,6 +46,8 @@ impl Runner {
         if let Some(service) = self.service {
             service.finish(&outcome, mail.as_ref().map(|mail| &mail.daemon));
         }
+
+        short_outages.add(&self.run.short_outages);
 
         let role = mail.and_then(|mail| mail.role_for_outcome(&outcome, start));
         job_result.print(&outcome, role, console);

@@ -324,7 +324,7 @@ impl Runner {
             Action::ContinueGroup => signals::continue_group(),
             Action::SignalGroup(number) => signals::send_to_group(number),
             Action::Say(note) => {
-                self.run.on_note(&note);
+                self.run.on_note(&note, clock::host_time());
                 self.setup.console.print_note(&self.record.grant.key, &note);
             }
             // `supervise` returns when it sees this action.

@@ -70,7 +70,7 @@ fn a_job_that_has_become_a_service_is_told_how_to_lose_its_schedule() {
     let retire = store.dblock().args(["retire", "-v", "k"]).run().code(0);
     retire.says(&["still running the service", "restart the service"]);
     let page = store.dblock().arg("alert").run().code(0);
-    assert!(page.text().contains("RECOVERED"), "{page:?}");
+    assert!(page.text().contains("RETIRED"), "{page:?}");
     service.signal(SIGTERM);
     service.wait();
 

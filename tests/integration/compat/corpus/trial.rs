@@ -91,6 +91,7 @@ impl Trial {
                 "-memory-",
                 "dblock-metrics-",
                 "dblock-undelivered-",
+                "dblock-unreached-",
                 "dblock-settings-match-",
             ]
             .iter()
