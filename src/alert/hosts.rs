@@ -4,6 +4,7 @@
 //! looked for in all.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::incident::REMINDER_INTERVAL;
 use super::notification::HostNotice;
@@ -12,6 +13,9 @@ use crate::health::{DiagnosisKind, HostProblem, HostProblemKind, Overview, host_
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
+
+/// The first host may be switched off each night, and is then replaced each night.
+const LOST_HOST_INTERVAL: Duration = REMINDER_INTERVAL.saturating_mul(7);
 
 /// Returns the notices to send, by the key in whose roster each will be recorded.
 pub(super) fn notices_by_key(
@@ -75,12 +79,15 @@ fn notice_id(recipient: &Key, problem: &HostProblem) -> u32 {
     crc32fast::hash(text.as_bytes())
 }
 
-/// A notice is repeated only if the host has started the job since. So a lost host is reported once,
-/// and the other problems at most once a day until they are fixed.
+/// A notice is repeated only if the host has started the job since. So a lost host is reported once
+/// for each absence, and the other problems at most once a day until they are fixed.
 fn is_due(problem: &HostProblem, last_sent: Option<StoreTime>, now: StoreTime) -> bool {
     let Some(last_sent) = last_sent else {
         return true;
     };
-    problem.seen_at > last_sent
-        && (problem.kind == HostProblemKind::Lost || now.since(last_sent) >= REMINDER_INTERVAL)
+    let interval = match problem.kind {
+        HostProblemKind::Lost => LOST_HOST_INTERVAL,
+        HostProblemKind::Stale | HostProblemKind::TwoUsers => REMINDER_INTERVAL,
+    };
+    problem.seen_at > last_sent && now.since(last_sent) >= interval
 }

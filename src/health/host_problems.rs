@@ -1,10 +1,11 @@
 //! The problems of hosts, each with all the jobs that it affects, and what to do about it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::overview::Overview;
-use crate::lock::Key;
+use crate::lock::{Key, Kind};
 use crate::output::text::{format_time_with_zone, list_first_names};
+use crate::records::Job;
 use crate::schedule::{HostFinding, HostTrouble};
 use crate::system::moment::StoreTime;
 
@@ -57,13 +58,20 @@ pub(crate) fn host_problems_among(
     overview: &Overview,
     counts: impl Fn(&Key, HostProblemKind) -> bool,
 ) -> Vec<HostProblem> {
+    let last_starts = last_starts(overview);
     let mut grouped: BTreeMap<_, Vec<(&Key, HostFinding)>> = BTreeMap::new();
     for state in &overview.schedules {
         for finding in state.host_findings() {
             let kind = match finding.trouble {
                 HostTrouble::Stale { .. } => HostProblemKind::Stale,
                 HostTrouble::TwoUsers(_) => HostProblemKind::TwoUsers,
-                HostTrouble::Lost { .. } => HostProblemKind::Lost,
+                // A host that has started any job since is up, and was only rebooted or deployed.
+                HostTrouble::Replaced { missed, .. }
+                    if last_starts.get(&finding.host) >= Some(&missed) =>
+                {
+                    continue;
+                }
+                HostTrouble::Lost { .. } | HostTrouble::Replaced { .. } => HostProblemKind::Lost,
             };
             if counts(&state.key, kind) {
                 let group = grouped.entry((kind, finding.host.clone())).or_default();
@@ -79,11 +87,15 @@ pub(crate) fn host_problems_among(
             continue;
         };
 
-        let keys: Vec<Key> = findings.iter().map(|(key, _)| (*key).clone()).collect();
+        let mut keys: Vec<Key> = findings.iter().map(|(key, _)| (*key).clone()).collect();
+        keys.dedup();
         let sightings = findings.iter().map(|(_, finding)| finding.seen_at);
         let last_seen = sightings.max().unwrap_or(latest.seen_at);
+        let last_start = last_starts.get(&host).copied().unwrap_or(last_seen);
+        let summary = describe_failover(&findings, last_start, overview)
+            .unwrap_or_else(|| describe(latest, last_seen, &keys, overview));
         problems.push(HostProblem {
-            summary: describe(latest, last_seen, &keys, overview),
+            summary,
             step: advise(kind, &host, &keys, overview),
             seen_at: latest.seen_at,
             host,
@@ -92,6 +104,79 @@ pub(crate) fn host_problems_among(
         });
     }
     problems
+}
+
+/// Returns when the rosters of some jobs have last seen each host.
+pub(crate) fn last_sightings<'a>(
+    jobs: impl Iterator<Item = &'a Job>,
+) -> HashMap<String, StoreTime> {
+    let mut sightings = HashMap::new();
+    for entry in jobs.flat_map(|job| &job.roster.entries) {
+        keep_latest(&mut sightings, &entry.host, entry.last_seen());
+    }
+    sightings
+}
+
+/// Returns when each host has last started any job. A roster lacks the starts that are not over yet.
+fn last_starts(overview: &Overview) -> HashMap<String, StoreTime> {
+    let mut starts = last_sightings(overview.schedules.iter());
+    for (host, at) in &overview.other_sightings {
+        keep_latest(&mut starts, host, *at);
+    }
+
+    let now = overview.now.taken_as_store_time();
+    for row in overview.rows.iter().filter(|row| row.kind == Kind::Run) {
+        let began = row.grant_time().unwrap_or(now - row.held);
+        keep_latest(&mut starts, &row.claimant.host, began);
+    }
+    for waiter in overview.waiters.values().flatten() {
+        keep_latest(&mut starts, &waiter.host, now - waiter.waiting);
+    }
+    starts
+}
+
+fn keep_latest(times: &mut HashMap<String, StoreTime>, host: &str, at: StoreTime) {
+    let latest = times.entry(host.to_owned()).or_insert(at);
+    *latest = at.max(*latest);
+}
+
+/// Names the jobs that have moved from a host, and their new hosts. Returns `None` if none has moved.
+fn describe_failover(
+    findings: &[(&Key, HostFinding)],
+    last_start: StoreTime,
+    overview: &Overview,
+) -> Option<String> {
+    let mut moved: BTreeMap<&str, Vec<&Key>> = BTreeMap::new();
+    let mut others = Vec::new();
+    for own in findings.chunk_by(|(one, _), (other, _)| one == other) {
+        let new_host = own.iter().find_map(|(_, finding)| match &finding.trouble {
+            HostTrouble::Replaced { by, .. } => Some(by.as_str()),
+            _ => None,
+        });
+        match new_host {
+            Some(host) => moved.entry(host).or_default().push(own[0].0),
+            None => others.push(own[0].0),
+        }
+    }
+    if moved.is_empty() {
+        return None;
+    }
+
+    let host = &findings.first()?.1.host;
+    let since = format_time_with_zone(last_start, overview.now);
+    let places: Vec<_> = moved
+        .iter()
+        .map(|(by, keys)| format!("{by} has run {}", list_first_names(keys)))
+        .collect();
+    let mut text = format!(
+        "{host} has not been seen since {since}. In its place, {}. A job that needs files from \
+         {host} will not find them",
+        places.join("; ")
+    );
+    if !others.is_empty() {
+        text += &format!(", and {} may have no standby", list_first_names(&others));
+    }
+    Some(text)
 }
 
 fn describe(
@@ -119,7 +204,7 @@ fn describe(
         (HostTrouble::TwoUsers(_), _) => format!(
             "{host} starts {count} jobs as two users, so only one user's job runs each time: {names}"
         ),
-        (HostTrouble::Lost { remaining }, _) => {
+        (HostTrouble::Lost { remaining } | HostTrouble::Replaced { by: remaining, .. }, _) => {
             let since = format_time_with_zone(last_seen, overview.now);
             match keys {
                 [key] => format!(

@@ -27,7 +27,9 @@ pub(crate) use deadlock::Deadlock;
 pub(crate) use diagnosis::{Diagnosis, FollowUp, NextStep};
 pub(crate) use facts::Facts;
 pub(crate) use fleet::{Difference, Fleet, Host, HostJob, Role};
-pub(crate) use host_problems::{HostProblem, HostProblemKind, host_problems, host_problems_among};
+pub(crate) use host_problems::{
+    HostProblem, HostProblemKind, host_problems, host_problems_among, last_sightings,
+};
 pub(crate) use kind::{AlertSeverity, Alerting, DiagnosisKind, Gravity, Symptom};
 pub(crate) use overview::Overview;
 pub(crate) use past::{Past, RUNS_JUDGED, Success};

@@ -21,6 +21,8 @@ pub(crate) struct Overview {
     pub rows: Vec<Holder>,
     /// The schedules, sorted by key.
     pub schedules: Vec<Job>,
+    /// The last start of each host among the jobs that are not selected.
+    pub other_sightings: HashMap<String, StoreTime>,
     /// The jobs that those follow, even if they are not selected.
     pub leaders: Leaders,
     pub services: BTreeMap<Key, Service>,

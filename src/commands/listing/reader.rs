@@ -8,7 +8,7 @@ use super::filter::RowFilter;
 use super::rows::{for_each_row, waiters};
 use super::runs::{read_runs, read_runs_of_all_keys};
 use crate::commands::session::Session;
-use crate::health::{Deadlock, Overview};
+use crate::health::{Deadlock, Overview, last_sightings};
 use crate::lock::{Grant, Key};
 use crate::masking::shown_output;
 use crate::output::Suggester;
@@ -123,6 +123,8 @@ pub(in crate::commands) fn read_lock_table(
         mut services,
     } = session.ask(|store| store.declarations(filter.only_key()))?;
     let leaders = read_leaders(session, filter, &schedules)?;
+    let other_sightings =
+        last_sightings(schedules.iter().filter(|job| !filter.shows_key(&job.key)));
     schedules.retain(|schedule| filter.shows_key(&schedule.key));
     services.retain(|service| filter.shows_key(&service.key));
 
@@ -131,6 +133,7 @@ pub(in crate::commands) fn read_lock_table(
             .into_iter()
             .map(|service| (service.key.clone(), service))
             .collect(),
+        other_sightings,
         ..Overview::from_lock_table(rows, schedules)
     };
     add_leaders(session, leaders, &mut overview)?;

@@ -5,7 +5,7 @@
 //! | `sighting.rs` | what a start writes into the roster, and whose place it may take |
 //! | `presence.rs` | whether a host or one of its schedules is still in use |
 //! | `order.rs` | which hosts go first |
-//! | `findings.rs` | a stale crontab, two users, and a job that has lost its standbys |
+//! | `findings.rs` | a stale crontab, two users, a job that has lost its standbys, and a failover |
 
 mod findings;
 mod order;

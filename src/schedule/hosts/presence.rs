@@ -7,6 +7,7 @@ use crate::records::roster::{RosterEntry, SeenLine};
 use crate::records::{Calendar, Job};
 use crate::schedule::decision::due::{DAY, Every, HOUR};
 use crate::schedule::decision::preference::is_name_of;
+use crate::schedule::identity::short_host;
 use crate::system::moment::StoreTime;
 
 /// How often a host renews its entry at most. It may have started the job that much later than the
@@ -108,6 +109,27 @@ impl Job {
     ) -> bool {
         self.current_lines(entry)
             .all(|line| self.has_line_missed(line, count, until))
+    }
+
+    /// Returns the first due time for which a host has certainly left no trace.
+    pub(super) fn first_due_time_without(&self, entry: &RosterEntry) -> Option<StoreTime> {
+        let after_line = |line: &SeenLine| {
+            let every = self.parse_line(&line.every).unwrap_or_else(|| self.every());
+            every.next_after(line.last + RENEWAL_INTERVAL)
+        };
+        let by_roster = self.current_lines(entry).map(after_line).max()?;
+
+        // A host that dies during a run never adds that start to the roster.
+        let name = short_host(&entry.host);
+        let first_starts = self.due_times.iter().filter(|due| due.host == name);
+        let restarts = self.restarts();
+        let interrupted = restarts.iter().filter(|it| it.from.as_ref() == Some(&name));
+        let last_begun = first_starts
+            .map(|due| due.stamp.at)
+            .chain(interrupted.map(|restart| restart.due))
+            .max();
+        let by_runs = last_begun.map(|due| self.next_due(due.taken_as_store_time()));
+        Some(by_runs.map_or(by_roster, |due| due.max(by_roster)))
     }
 
     pub(super) fn has_line_missed(&self, line: &SeenLine, count: usize, until: StoreTime) -> bool {

@@ -17,6 +17,7 @@ struct Fleet {
     key: TestKey,
     /// The hosts that fail to add their starts to the roster.
     unrecorded_hosts: Vec<&'static str>,
+    order: HostOrder,
     reported: BTreeSet<String>,
     writes: usize,
     runs: u64,
@@ -35,6 +36,7 @@ impl Fleet {
             let mut start = start_of_line(host, fields, minute);
             start.identity.host = host.into();
             start.identity.user = user.into();
+            start.policy.host_order = self.order.clone();
             self.play(&start, minute);
         }
     }
@@ -62,11 +64,16 @@ impl Fleet {
                 .change(now(minute), |job| job.note_sighting(&sighting));
         }
 
+        self.look(minute);
+    }
+
+    fn look(&mut self, minute: u32) {
         for finding in self.key.state(minute).host_findings() {
             let kind = match finding.trouble {
                 HostTrouble::Stale { .. } => "stale",
                 HostTrouble::TwoUsers(_) => "two users",
                 HostTrouble::Lost { .. } => "lost",
+                HostTrouble::Replaced { .. } => "replaced",
             };
             if finding.is_lasting {
                 self.reported.insert(format!("{} {kind}", finding.host));
@@ -75,7 +82,10 @@ impl Fleet {
     }
 
     fn after_nights(days: u32, hosts: &[&str]) -> Self {
-        let mut fleet = Self::default();
+        let mut fleet = Self {
+            order: HostOrder::from_list(None),
+            ..Self::default()
+        };
         for day in 1..=days {
             fleet.night(day, 2, hosts);
         }
@@ -215,6 +225,26 @@ fn lost_standbys_are_reported_after_four_days() {
         fleet.night(day, 2, &["web-1"]);
     }
     fleet.assert_reported(&["web-2 lost", "web-3 lost"]);
+}
+
+#[test]
+fn the_first_host_counts_as_replaced_some_time_after_another_has_run_the_job() {
+    let mut fleet = Fleet::after_nights(9, &THREE);
+    fleet.night(10, 2, &THREE[1..]);
+    fleet.look(10 * DAY + 2 * HOUR + 59);
+    fleet.assert_reported(&[]);
+    fleet.look(10 * DAY + 12 * HOUR);
+    fleet.assert_reported(&["web-1 replaced"]);
+}
+
+#[test]
+fn a_host_that_is_new_or_only_slow_is_not_replaced() {
+    for (nights, hosts) in [(5, &["web-2"][..]), (9, &["web-2", "web-1"])] {
+        let mut fleet = Fleet::after_nights(nights, &THREE);
+        fleet.night(nights + 1, 2, hosts);
+        fleet.look((nights + 1) * DAY + 12 * HOUR);
+        fleet.assert_reported(&[]);
+    }
 }
 
 #[test]

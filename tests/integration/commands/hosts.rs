@@ -262,6 +262,38 @@ fn a_lost_standby_is_reported_once_and_the_advice_removes_it() {
 }
 
 #[test]
+fn a_failover_is_reported_once_a_week_unless_the_first_host_starts_another_job() {
+    if !may_name_hosts() {
+        return;
+    }
+    let fleet = Fleet::embedded();
+    // The short grace shortens the second host's wait.
+    let start = |day: u32, hour: u32, key: &str, host: &str| {
+        let options = format!("--every '0 {hour} * * *' --key {key} --prefer web-1 --grace 2s");
+        let fleet = fleet.at(&format!("01-{day:02} {hour:02}:00"));
+        let line = format!("dblock run {options} -- true");
+        fleet.shell_on(host, &line).run().code(0);
+    };
+
+    for (day, hosts, has_notice) in [
+        (1, ["web-1", "web-1"], false),
+        (2, ["web-2", "web-1"], false),
+        (3, ["web-1", "web-1"], false),
+        (4, ["web-2", "web-2"], true),
+        (5, ["web-1", "web-1"], false),
+        (6, ["web-2", "web-2"], false),
+    ] {
+        start(day, 2, "dump", hosts[0]);
+        start(day, 3, "unwatched", hosts[1]);
+
+        let fleet = fleet.at(&format!("01-{day:02} 12:00"));
+        let alert = fleet.dblock("alert --match dump").code(0);
+        let is_told = alert.text().contains("In its place, web-2 has run dump.");
+        assert_eq!(is_told, has_notice, "day {day}: {alert:?}");
+    }
+}
+
+#[test]
 fn a_paused_job_and_a_preferred_host_lose_no_standby() {
     if !may_name_hosts() {
         return;

@@ -232,6 +232,17 @@ impl Month<'_> {
         self.expect(&[&["trouble info sync"][..], &down, &up, &end].concat());
     }
 
+    fn the_first_host_is_switched_off(&mut self) {
+        self.play_until("13 12:00").hosts.remove(0);
+        let text = self.play_until("14 23:00").expect(&["suspected info"]);
+        assert!(
+            text.starts_with("INFO: web-1 has not been seen since ")
+                && text.contains("web-2 has run dump, report"),
+            "{text}"
+        );
+        self.fleet.dblock("retire --host web-1").code(0);
+    }
+
     fn the_database_is_unavailable_for_two_hours(&mut self, server: &Server) {
         self.play_until("15 10:01").alert();
         server.kill();
@@ -292,7 +303,7 @@ impl Month<'_> {
         let line = format!("dblock run {REPORT} -- sh -c \"$JOB\"");
         let run = self
             .fleet
-            .shell_on("web-1", &line)
+            .shell_on("web-2", &line)
             .env("JOB", format!("echo $$; {}", gate.wait()));
         let mut run = run.start();
         run.job();
@@ -330,7 +341,7 @@ fn slow_each_event_of_an_ordinary_month_causes_the_messages_that_are_wanted() {
     month.a_deployment_changes_the_report();
     month.the_report_fails_and_is_run_by_hand();
     month.the_database_is_upgraded(&server);
-    month.play_until("13 12:00").hosts.pop();
+    month.the_first_host_is_switched_off();
     month.the_database_is_unavailable_for_two_hours(&server);
     month.the_cleanup_is_moved_to_saturday();
     month.the_database_is_restored(&server);
