@@ -5,11 +5,13 @@ use std::time::Duration;
 use super::cause::Background;
 use super::memory::Causes;
 use super::notification::Alert;
+use crate::health::suggestions::Rerun;
 use crate::health::{
     AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts, Overview, TOLERATED_DOWNTIME,
     maintenance,
 };
 use crate::lock::{Holder, Key, State};
+use crate::output::text::sanitize;
 use crate::schedule::is_usual_duration;
 
 const UNDECLARED_SERVICE_UPTIME: Duration = Duration::from_secs(3 * 3600);
@@ -209,9 +211,16 @@ fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -
     // The block hides the diagnosis of a run that has ended badly before or during the block.
     if facts.has_dead_run() {
         alert.diagnosis.headline += ", and its last run was interrupted";
+        if let Some(run) = facts.cut_off_run() {
+            alert.diagnosis.headline += &format!(" on {}", sanitize(&run.host));
+        }
         alert.severity = AlertSeverity::Critical;
     } else if facts.has_failed() {
         alert.diagnosis.headline += ", and its last run failed";
+        if alert.kind() == DiagnosisKind::Blocked {
+            let rerun = Rerun::after_a_fix(facts.last_runner());
+            alert.diagnosis = rerun.diagnosis(facts, alert.kind(), &alert.diagnosis.headline);
+        }
         alert.severity = AlertSeverity::Critical;
     }
     alert

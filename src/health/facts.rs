@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::deadlock::Deadlock;
 use super::kind::DiagnosisKind;
 use super::past::{Past, Success};
-use crate::lock::{Claimant, Ending, Holder, Key, Kind, State, TimeLimit, Waiter};
+use crate::lock::{Claimant, Ending, Grant, Holder, Key, Kind, State, TimeLimit, Waiter};
 use crate::masking::shown_command;
 use crate::output::Suggester;
 use crate::output::sentences::user_at_host;
@@ -124,6 +124,16 @@ impl<'a> Facts<'a> {
     /// Returns whether a lease on the key is in force.
     pub(crate) fn is_held(&self) -> bool {
         self.rows.iter().any(|row| row.state.is_live())
+    }
+
+    /// Returns whether the job's last run still has its lease. Any other holder has not begun the job, and may
+    /// only be finding out that it must not.
+    pub(super) fn is_last_run_going(&self) -> bool {
+        let Some(run) = self.schedule.and_then(Job::last_run) else {
+            return self.is_held();
+        };
+        let mut leases = self.rows.iter().filter(|row| row.state.is_live());
+        leases.any(|row| row.grant.token == run.token)
     }
 
     /// Returns whether the job has a due time that has come, and has had no success.
@@ -274,7 +284,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns when the last run has ended, by the history or the schedule, whichever is later.
-    pub(super) fn last_end(&self) -> Option<StoreTime> {
+    pub(crate) fn last_end(&self) -> Option<StoreTime> {
         let ends = [
             self.past.last.as_ref().and_then(|run| run.end_time()),
             self.past.success.as_ref().map(|run| run.at),
@@ -357,4 +367,10 @@ pub(super) fn remaining_time_limit(run: &Holder) -> Option<TimeLimit> {
         .owner
         .time_limit()
         .filter(|limit| run.held <= limit.duration)
+}
+
+/// Returns whether a run had an inner lock, directly inside a scheduled job.
+pub(super) fn was_inside_scheduled_job(grant: &Grant) -> bool {
+    let limit = grant.owner.time_limit();
+    limit.is_some_and(TimeLimit::is_unlimited)
 }

@@ -146,6 +146,11 @@ impl<'a> Fleet<'a> {
                 fleet.short_lived.push(host);
             } else {
                 host.lacks = keys_of_peers_only(&host, &keys_by_hosts);
+                host.lacks.retain(|key| {
+                    !overview
+                        .schedule_of(key)
+                        .is_some_and(|job| job.has_run_on(name))
+                });
                 fleet.hosts.push(host);
             }
         }

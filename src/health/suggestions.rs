@@ -1,7 +1,7 @@
 //! The remedies that a diagnosis suggests: to end a lease, or to run a job again.
 
 use super::diagnosis::{Diagnosis, FollowUp, NextStep};
-use super::facts::Facts;
+use super::facts::{Facts, was_inside_scheduled_job};
 use super::kind::{DiagnosisKind, Symptom};
 use super::recorded_command;
 use crate::crontab::has_date_test;
@@ -29,16 +29,22 @@ pub(crate) fn remedy_for_row(facts: Facts<'_>, row: &Holder) -> Option<Remedy> {
         State::Held => Some(force_release_remedy(facts, row)),
         State::Blocked => Some(Remedy {
             command: facts.suggester.command_for_key("unblock", facts.key),
-            effect: describe_successor(facts.key, &[], facts.waiters.first()),
+            effect: successor(facts, &[]),
         }),
         State::Expired | State::Revoked | State::Closing | State::Done => None,
     }
 }
 
+/// Says who gets the key next, if it has these rows.
+fn successor(facts: Facts<'_>, rows: &[Holder]) -> String {
+    let has_had_only_start = facts.host_of_at_most_once_run().is_some();
+    describe_successor(facts.key, rows, facts.waiters.first(), has_had_only_start)
+}
+
 /// Returns the command that ends one lease.
 pub(super) fn force_release_remedy(facts: Facts<'_>, row: &Holder) -> Remedy {
     let mut command = facts.suggester.command_for_key("force-release", facts.key);
-    let next = describe_successor(facts.key, facts.rows, facts.waiters.first());
+    let next = successor(facts, facts.rows);
 
     let shared = facts.rows.iter().filter(|row| row.is_shared()).count();
     if shared > 1 {
@@ -214,7 +220,7 @@ impl<'a> Rerun<'a> {
     }
 
     /// As before, but not until the cause of a failure is fixed.
-    pub(super) fn after_a_fix(who: Option<&'a Claimant>) -> Self {
+    pub(crate) fn after_a_fix(who: Option<&'a Claimant>) -> Self {
         Self {
             needs_a_fix: true,
             ..Self::as_same_user_and_host(who)
@@ -273,7 +279,7 @@ impl<'a> Rerun<'a> {
         }
         // Under `--at-most-once`, a waiting host will not rerun the job, so do not advise waiting.
         if let Some(host) = facts.host_of_at_most_once_run()
-            && !facts.is_held()
+            && !facts.is_last_run_going()
         {
             let step = format!(
                 "check how far the job got on {host}; because of --at-most-once, no host will run \
@@ -281,7 +287,8 @@ impl<'a> Rerun<'a> {
             );
             return with_at_most_once_choices(facts, Diagnosis::new(kind, headline, &step), self);
         }
-        if let Some(step) = advice_if_key_is_busy(facts, kind) {
+        let is_paused = is_only_paused(facts);
+        if !is_paused && let Some(step) = advice_if_key_is_busy(facts, kind) {
             return Diagnosis::new(kind, headline, &step);
         }
         if let Some(next) = facts.next_run_if_move_prevents_rerun() {
@@ -311,6 +318,9 @@ impl<'a> Rerun<'a> {
             self.needs_a_fix
                 .then(|| "once the cause is fixed".to_owned()),
         );
+        if is_paused {
+            circumstances.push("after the block".to_owned());
+        }
 
         let mut remarks = vec![circumstances.join(", ")];
         remarks.extend(warning_of_deadline(facts));
@@ -328,6 +338,10 @@ impl<'a> Rerun<'a> {
                 NextStep::Sentence(run_crontab_line(facts, "by hand"))
             }
             (None, Some(_)) => NextStep::Sentence(run_crontab_line(facts, "with --trigger manual")),
+            // No crontab entry has the key of an inner lock.
+            (None, None) if is_inner_lock(facts) => {
+                NextStep::Sentence("start the job that takes this lock again".to_owned())
+            }
             // Without a schedule, no host records whether its crontabs have the key.
             (None, None) if facts.past.details.cron.is_some() => NextStep::Sentence(format!(
                 "start the job again, with '{}' if it is in a crontab",
@@ -367,6 +381,20 @@ impl<'a> Rerun<'a> {
             diagnosis.with_effect(&effect)
         }
     }
+}
+
+/// Returns whether a block with an end is all that keeps a run from starting. Nobody needs to be asked about that.
+fn is_only_paused(facts: Facts<'_>) -> bool {
+    let is_other_obstacle =
+        |row: &Holder| !row.is_maintenance() && !matches!(row.state, State::Done | State::Expired);
+    facts.blocking_row().is_some() && facts.oldest_row(is_other_obstacle).is_none()
+}
+
+fn is_inner_lock(facts: Facts<'_>) -> bool {
+    let expired = facts.oldest_row(|row| row.state == State::Expired);
+    let last = facts.past.last.as_ref().map(|run| &run.grant);
+    let run = expired.map(|row| &row.grant).or(last);
+    run.is_some_and(was_inside_scheduled_job)
 }
 
 /// A job whose runs overlap picks its tasks by the clock, so another run would not make up for this one.
@@ -439,8 +467,10 @@ fn advice_if_key_is_busy(facts: Facts<'_>, kind: DiagnosisKind) -> Option<String
         });
     }
 
-    let waiter = facts.waiters.first()?;
-    let next = describe_successor(facts.key, facts.rows, Some(waiter));
+    if facts.waiters.is_empty() {
+        return None;
+    }
+    let next = successor(facts, facts.rows);
     if kind != DiagnosisKind::HostDied || facts.uses_at_most_once() {
         return Some(format!("wait: {next}"));
     }

@@ -317,8 +317,14 @@ pub(crate) fn with_queue_position(obstacle: &str, place: Option<Place>) -> Strin
     }
 }
 
-/// Names the next holder of a key, given the first waiter.
-pub(crate) fn describe_successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
+/// Names the next holder of a key, given the first waiter. `has_had_only_start` says whether a job with
+/// `--at-most-once` has begun its run for the current due time.
+pub(crate) fn describe_successor(
+    key: &Key,
+    rows: &[Holder],
+    next: Option<&Waiter>,
+    has_had_only_start: bool,
+) -> String {
     let is_blocked = rows
         .iter()
         .any(|row| row.state == State::Blocked && row.grant.key == *key);
@@ -327,7 +333,9 @@ pub(crate) fn describe_successor(key: &Key, rows: &[Holder], next: Option<&Waite
     }
 
     match next {
-        // It may not start the job, for example with --at-most-once.
+        Some(_) if has_had_only_start => {
+            "--at-most-once allows no second start for this due time".to_owned()
+        }
         Some(waiter) => format!("{} is next in line", waiter.host),
         None => "nobody is waiting".to_owned(),
     }

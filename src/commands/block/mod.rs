@@ -13,7 +13,9 @@ use anyhow::Error;
 
 use self::changes::{PATTERN_COMMAND, operator, print_keys_in_state, record_change};
 use self::known_keys::{read_known_keys, unknown_key_hint};
-use super::listing::{KeyPatterns, RowFilter, did_you_mean, for_each_row, is_unknown};
+use super::listing::{
+    KeyPatterns, RowFilter, did_you_mean, for_each_row, is_unknown, read_retirements,
+};
 use super::session::{Session, required_key};
 use super::shared::batches::for_each_batch;
 use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
@@ -24,6 +26,7 @@ use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
 use crate::output::sentences::{format_end_time, note_suffix, user_at_host};
 use crate::output::{self, Console, Suggester, command_for_key};
 use crate::records::Ledger;
+use crate::system::moment::StoreTime;
 
 pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> Result<Exit, Error> {
     if !args.rest.command.is_empty() {
@@ -159,7 +162,8 @@ fn block_all(
     });
     running.dedup();
 
-    print_keys_in_state(console, &format!("blocked until {until}"), &blocked);
+    let shown = without_retired_keys(&mut session, &overview, &blocked);
+    print_keys_in_state(console, &format!("blocked until {until}"), &shown);
     print_keys_in_state(
         console,
         "already blocked for longer (left unchanged)",
@@ -183,6 +187,30 @@ fn block_all(
             wait::wait_until_free(&mut session, &keys.into_iter().collect::<Vec<_>>(), limit)
         }
         None => Ok(Exit::SUCCESS),
+    }
+}
+
+/// Leaves out the keys that have not run since they were retired, unless there are no others. They are
+/// blocked all the same, because a host may still have the entry.
+fn without_retired_keys(session: &mut Session, overview: &Overview, keys: &[Key]) -> Vec<Key> {
+    let is_only_in_history = |key: &Key| {
+        let facts = overview.facts(key);
+        facts.schedule.is_none() && facts.service.is_none() && !facts.is_held()
+    };
+    let former = Vec::from_iter(keys.iter().filter(|key| is_only_in_history(key)).cloned());
+    let retirements = read_retirements(session, &former);
+
+    let is_retired = |key: &Key| {
+        let facts = overview.facts(key);
+        let has_not_run_since = |at: &StoreTime| Some(*at) >= facts.last_end();
+        is_only_in_history(key)
+            && (facts.past.is_retired() || retirements.get(key).is_some_and(has_not_run_since))
+    };
+    let current = Vec::from_iter(keys.iter().filter(|key| !is_retired(key)).cloned());
+    if current.is_empty() {
+        keys.to_vec()
+    } else {
+        current
     }
 }
 

@@ -1,5 +1,6 @@
 //! Names the runs that a block does not prevent, because their hosts are still waiting when it ends.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::commands::session::Session;
@@ -8,6 +9,9 @@ use crate::output::text::{format_time_with_zone, list_first_names};
 use crate::output::{Suggester, command_for_key, format_duration_option};
 use crate::records::Job;
 use crate::system::moment::StoreTime;
+
+/// How long after its due time cron may start a job.
+const TIME_TO_QUEUE: Duration = Duration::from_secs(60);
 
 /// Prints a line about the runs that the block delays but does not prevent. `keys` must be sorted.
 /// This is only a hint, so errors are ignored.
@@ -26,12 +30,21 @@ pub(super) fn report_delayed_runs(session: &mut Session, keys: &[Key], duration:
         .collect();
     let rows = session.rows_by_key(&may_be_running).unwrap_or_default();
 
+    let waiters = session
+        .ask_if_permitted(|store| store.waiters(only_key))
+        .unwrap_or_default();
+    let awaited = HashSet::<&Key>::from_iter(waiters.iter().map(|waiter| &waiter.key));
+
     let mut put_off = Vec::new();
     for state in schedules {
         let is_running = rows
             .get(&state.key)
             .is_some_and(|rows| rows.iter().any(Holder::is_running));
-        if let Some(due) = state.due_time_delayed_by_block(state.now + duration, is_running) {
+        let Some(due) = state.due_time_delayed_by_block(state.now + duration, is_running) else {
+            continue;
+        };
+        // If cron has not started the job by now, nobody will when the block ends.
+        if state.now.since(due) < TIME_TO_QUEUE || awaited.contains(&state.key) {
             put_off.push((due, state));
         }
     }

@@ -1,6 +1,6 @@
 //! What a forced release will do to each row, and how to tell the user beforehand. Pure.
 
-use crate::lock::{Claimant, Holder, HolderDisplay, Kind, State, Waiter};
+use crate::lock::{Claimant, Holder, HolderDisplay, Key, Kind, State, Waiter};
 use crate::output::sentences::{describe_successor, note_suffix};
 use crate::output::{format_duration, sanitize};
 use crate::store::LockingSession;
@@ -19,6 +19,7 @@ pub(super) fn confirmation_prompt(
     rows: &[Holder],
     mut waiters: Vec<Waiter>,
     blocks: &[Holder],
+    started_once: &[Key],
     now: bool,
 ) -> String {
     let mut lines = Vec::new();
@@ -27,7 +28,12 @@ pub(super) fn confirmation_prompt(
 
         let key = &row.grant.key;
         let first_waiter = waiters.extract_if(.., |waiter| waiter.key == *key).next();
-        let next = describe_successor(key, blocks, first_waiter.as_ref());
+        let next = describe_successor(
+            key,
+            blocks,
+            first_waiter.as_ref(),
+            started_once.contains(key),
+        );
         if must_wait_for_holder(row, now) {
             lines.extend(effects_of_revoking(row, &next));
         } else {

@@ -60,7 +60,9 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
 
     if !args.yes {
         let waiters = session.ask_if_permitted(|store| store.waiters(args.key()))?;
-        if !output::confirm(&confirmation_prompt(&rows, waiters, &blocks, args.now))? {
+        let started_once = keys_without_second_start(&mut session, args.key());
+        let prompt = confirmation_prompt(&rows, waiters, &blocks, &started_once, args.now);
+        if !output::confirm(&prompt)? {
             console.warn(&"nothing was released, because you did not confirm");
             return Ok(Status::Usage.into());
         }
@@ -77,6 +79,18 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         exit: Status::NotHeld.into(),
     };
     eviction.run(&rows)
+}
+
+/// Returns the jobs that have had the only start that `--at-most-once` allows. This is only for a remark, so
+/// errors are ignored.
+fn keys_without_second_start(session: &mut Session, key: Option<&Key>) -> Vec<Key> {
+    let jobs = session
+        .ask(|store| store.schedules(key))
+        .unwrap_or_default();
+    jobs.into_iter()
+        .filter(|job| job.host_of_at_most_once_run().is_some())
+        .map(|job| job.key)
+        .collect()
 }
 
 fn row_filter(key: Option<&Key>) -> RowFilter {
@@ -344,7 +358,10 @@ impl Eviction<'_> {
             Some(new) => format!("{} now holds the lock", new.claimant.host),
             // A waiter named in the confirmation prompt may have run its job and exited by now.
             None if waiters.is_empty() && rows.is_empty() => "the lock is free".to_owned(),
-            None => describe_successor(key, &rows, waiters.first()),
+            None => {
+                let started_once = keys_without_second_start(&mut self.session, Some(key));
+                describe_successor(key, &rows, waiters.first(), started_once.contains(key))
+            }
         })
     }
 }

@@ -3,9 +3,9 @@ use std::collections::HashMap;
 use super::*;
 use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
-use crate::lock::{Key, Now, Owner, Token, Waiter};
+use crate::lock::{Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
 use crate::output::text::format_time_with_zone;
-use crate::records::change_job;
+use crate::records::{StartedByCron, change_job};
 use crate::schedule::{CheckIn, DeclaredJob, Declarer, Every, JobEndCause, ScheduledStart, Stage};
 use crate::store::RunContext;
 use crate::store::check_out;
@@ -508,4 +508,58 @@ fn after_forced_releases_the_advice_names_the_operator() {
              (if it does not need to run again: dblock resolve k --reason TEXT)"
         );
     }
+}
+
+#[test]
+fn a_late_job_names_the_run_that_was_cut_off_and_not_only_the_keys_holder() {
+    let holder_only_asks = "cron, at-most-once, ok 53h, stopped 5h, held 1s";
+    let late = diagnosis_of(holder_only_asks).expect("a diagnosis");
+    assert!(late.headline.contains("was cut off on web-2"), "{late}");
+    assert!(
+        late.advice().starts_with("check how far the job got"),
+        "{late:?}"
+    );
+}
+
+#[test]
+fn a_failure_during_a_block_with_an_end_gets_the_command_to_run_it_again() {
+    let advice = |scenario| diagnosis_of(scenario).expect(scenario).advice();
+    let paused = advice("failed 2h, failed 1h, paused 1m, waiter");
+    assert!(paused.starts_with("cd /srv && dblock run"), "{paused}");
+    assert!(paused.contains("after the block"), "{paused}");
+
+    let blocked = advice("failed 2h, failed 1h, blocked 1m");
+    assert!(blocked.starts_with("ask deploy@web-2 why"), "{blocked}");
+}
+
+#[test]
+fn the_failure_of_an_inner_lock_suggests_no_rerun() {
+    for is_inner in [false, true] {
+        let mut overview = overview_of(&[("k", "failed 2h, failed 1h")]);
+        for past in overview.pasts.values_mut() {
+            (past.directory, past.details.cron) = (None, Some(StartedByCron {}));
+            if is_inner {
+                let run = past.last.as_mut().expect("a run");
+                run.grant.owner = Owner::generate().with_time_limit(TimeLimit::UNLIMITED);
+            }
+        }
+        overview.diagnose_all();
+        let advice = overview.troubles()[0].1.advice();
+        assert_eq!(advice.contains("dblock rerun"), !is_inner, "{advice}");
+    }
+}
+
+#[test]
+fn nobody_is_next_in_line_for_a_run_that_at_most_once_forbids() {
+    let overview = overview_of(&[(
+        "k",
+        "cron, at-most-once, ok 53h, stopped 5h, held 1m, waiter",
+    )]);
+    let key = Key::from_store("k".into());
+    let remedy = suggestions::remedy_for_key(overview.facts(&key)).expect("a lease");
+    assert!(
+        remedy
+            .effect
+            .ends_with("--at-most-once allows no second start for this due time")
+    );
 }

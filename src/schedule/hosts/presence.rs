@@ -47,6 +47,20 @@ impl Job {
         entries.any(|entry| is_name_of(name, &entry.host))
     }
 
+    /// Returns whether a host has begun one of the job's recent runs. The roster lacks it after a run by hand,
+    /// and if it died during its first one.
+    pub(crate) fn has_run_on(&self, host: &str) -> bool {
+        let name = short_host(host);
+        let is_own = |other: &str| short_host(other) == name;
+        self.last_run().is_some_and(|run| is_own(&run.job.host))
+            || self.last_success().is_some_and(|(host, _)| is_own(host))
+            || self.due_times.iter().any(|due| is_own(&due.host))
+            || self
+                .restarts()
+                .iter()
+                .any(|restart| restart.from.as_deref().is_some_and(is_own))
+    }
+
     /// Returns whether more hosts may start the job than its roster has room for.
     pub(crate) fn may_have_more_hosts(&self) -> bool {
         self.roster.is_full()

@@ -180,6 +180,24 @@ fn a_block_names_the_runs_that_it_only_puts_off() {
             .code(0)
             .one_line(&["is blocked until"]);
     }
+
+    // Cron has not started the job, so no host is waiting.
+    let too_late = fleet.at("01-05 03:00").dblock("block $K --for 10m");
+    too_late.code(0).one_line(&["is blocked until"]);
+}
+
+#[test]
+fn a_retired_key_is_blocked_but_not_listed() {
+    let fleet = Fleet::embedded();
+    for key in ["current", "old"] {
+        let run = format!("run --key {key} {NIGHTLY} true");
+        fleet.at("01-04 02:00").dblock(&run).code(0);
+    }
+    fleet.at("01-04 03:00").dblock("retire old").code(0);
+
+    let block = fleet.dblock("block --match '*' --for 1h").code(0);
+    block.one_line(&["1 key is blocked until", ": current"]);
+    fleet.dblock("run --key old true").code(75);
 }
 
 fn assert_history_names_the_operators(fleet: &Fleet) {

@@ -345,6 +345,15 @@ fn a_host_that_lacks_a_job_of_its_peers_is_shown() {
         differences,
         [json!([]), json!([]), json!([]), json!(["lacks new"])]
     );
+
+    // A run by hand does not enter the roster.
+    let by_hand = "dblock run --every '0 2 * * *' --key new --trigger manual -- true";
+    fleet
+        .at("01-02 02:00")
+        .shell_on("web-3", by_hand)
+        .run()
+        .code(0);
+    assert_eq!(listed(&fleet)[3]["differences"], json!([]));
 }
 
 #[test]

@@ -86,6 +86,10 @@ fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
 
     let fleet = Fleet::embedded();
     let rest = "--prefer web-1 -- false --password=hunter2";
+    start(fleet.at("01-04 02:00"), "web-1", rest).code(1);
+    let first = fleet.dblock("status $K");
+    assert!(!first.text().contains("preferred"), "{first:?}");
+
     start(fleet.at("01-04 03:00"), "web-1", rest).code(1);
     let messages = Change::all_in(fleet.at("01-04 03:05").alert_on("web-2"));
     let page = Vec::from_iter(messages[0][0].message.split_whitespace()).join(" ");
@@ -104,12 +108,12 @@ fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
 }
 
 #[test]
-fn a_failure_on_the_first_host_by_name_says_that_it_gets_the_next_run_too() {
+fn a_second_failure_on_the_first_host_by_name_says_that_the_job_stays_there() {
     if !may_name_hosts() {
         return;
     }
 
-    const HINT: &str = "is the first host by name, so it will get the next run too";
+    const HINT: &str = "is the first host by name, so the job stays there";
     // The short grace shortens the second host's wait.
     for (hosts, options, has_hint) in [
         (["web-1", "web-2"], "--grace 2s", true),
@@ -119,7 +123,11 @@ fn a_failure_on_the_first_host_by_name_says_that_it_gets_the_next_run_too() {
     ] {
         let fleet = Fleet::embedded();
         let rest = format!("{options} -- sh -c 'exit $STATUS'");
-        for (time, status) in [("01-04 01:00", "0"), ("01-04 03:00", "1")] {
+        for (time, status) in [
+            ("01-04 01:00", "0"),
+            ("01-04 02:00", "1"),
+            ("01-04 03:00", "1"),
+        ] {
             for host in hosts {
                 let call = fleet.at(time).shell_on(host, &format!("{ENTRY} {rest}"));
                 call.env("STATUS", status).run();
