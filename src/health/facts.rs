@@ -10,7 +10,7 @@ use crate::masking::shown_command;
 use crate::output::Suggester;
 use crate::output::sentences::user_at_host;
 use crate::output::text::format_time_with_zone;
-use crate::records::{Job, Resolution, Service};
+use crate::records::{Failure, Job, Resolution, Service};
 use crate::schedule::{Leaders, is_too_long, is_usual_duration};
 use crate::script::redirections::file_for_errors;
 use crate::system::moment::{HostTime, StoreTime};
@@ -298,6 +298,18 @@ impl<'a> Facts<'a> {
     pub(crate) fn has_failed(&self) -> bool {
         let in_schedule = self.schedule.and_then(|state| state.failed_at());
         self.recorded_failure().is_some() || in_schedule.is_some()
+    }
+
+    /// Returns the last run that has ended, if it was a failure.
+    pub(crate) fn last_failure(&self) -> Option<Failure<'a>> {
+        match (self.recorded_failure(), &self.past.last) {
+            (Some(at), Some(run)) => Some(Failure {
+                at,
+                host: Some(&run.claimant.host),
+                exit: run.status,
+            }),
+            _ => self.schedule?.last_failure(),
+        }
     }
 
     /// Returns whether a run has let its lease expire, and nobody has recorded its end yet.

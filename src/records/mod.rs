@@ -42,7 +42,7 @@ pub(crate) use gaps::Missed;
 pub(crate) use job::{Job, Resolution};
 pub(crate) use job_identity::JobIdentity;
 pub(crate) use last_result::SuccessBegin;
-pub(crate) use last_run::{RecordedRunState, Run, TriedDue};
+pub(crate) use last_run::{Failure, RecordedRunState, Run, TriedDue};
 pub(crate) use late_runs::{LateRuns, RealSuccess};
 pub(crate) use ledger_entry::{LedgerEntry, SentAs};
 pub(crate) use origins::Origin;

@@ -10,6 +10,7 @@ use super::crontabs::{Crontab, account_of};
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::commands::crontab::busybox::has_busybox;
 use crate::commands::crontab::machine::Machine;
+use crate::commands::listing::did_you_mean;
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError, Sources};
 use crate::crontab::{self, Cron, CronHost as _, KeyedEntry, Table};
@@ -205,10 +206,7 @@ fn explain_absence(key: &Key, unreadable: &[String], session: Session) -> Proble
     let which = if is_root { "" } else { " that you can read" };
     let mut text = format!("no crontab on {host}{which} has an entry with the key \"{key}\"");
 
-    let hosts = Vec::from_iter(hosts_of_job(key, session).unwrap_or_default());
-    if !hosts.is_empty() {
-        text += &format!("; the job is started on {}", sanitize(&hosts.join(", ")));
-    }
+    text += &hint_from_store(key, session).unwrap_or_default();
 
     let problem = Problem::from(text);
     if !unreadable.is_empty() {
@@ -223,8 +221,8 @@ fn explain_absence(key: &Key, unreadable: &[String], session: Session) -> Proble
     }
 }
 
-/// Returns the hosts that start a job, if the caller's settings name a store.
-fn hosts_of_job(key: &Key, mut session: Session) -> Result<BTreeSet<String>, Error> {
+/// Names the hosts that start a job, or else a similar key, if the caller's settings name a store.
+fn hint_from_store(key: &Key, mut session: Session) -> Result<String, Error> {
     // `sudo -E` keeps the variables that lead to the person's settings, and those may name a command to run.
     let is_behind_sudo = config::person(&[], None).user != config::claimant(&[], None).user;
     if geteuid().is_root()
@@ -238,5 +236,11 @@ fn hosts_of_job(key: &Key, mut session: Session) -> Result<BTreeSet<String>, Err
     let mut session = session.without_retries()?;
     let declarations = session.ask(|store| store.declarations(Some(key)))?;
     let entries = declarations.schedules.iter().flat_map(|job| job.hosts());
-    Ok(entries.map(|entry| entry.host.clone()).collect())
+    let hosts: BTreeSet<_> = entries.map(|entry| entry.host.as_str()).collect();
+    if hosts.is_empty() {
+        return Ok(did_you_mean(&mut session, key));
+    }
+
+    let hosts = sanitize(&Vec::from_iter(hosts).join(", "));
+    Ok(format!("; the job is started on {hosts}"))
 }

@@ -66,28 +66,26 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         // Nor can it say that the waiters are unknown.
         overview.waiters = waiters(session, filter)?;
     }
-    let diagnoses = &overview.diagnoses;
 
     let mut array = output::JsonArray::default();
     for row in &overview.rows {
         let key = &row.grant.key;
         let waiters = overview.waiters.get(key).map_or(&[][..], Vec::as_slice);
-        let row = Diagnosed::new(StatusRow::new(row, waiters), diagnoses.get(key));
+        let row = Diagnosed::new(StatusRow::new(row, waiters), key, &overview);
         output::print(&array.format_element(&row)?)?;
     }
 
     let now = clock::host_time();
     for schedule in &overview.schedules {
-        let diagnosis = diagnoses.get(&schedule.key);
-        let row = Diagnosed::new(ScheduleJson::new(schedule, now), diagnosis);
+        let row = Diagnosed::new(ScheduleJson::new(schedule, now), &schedule.key, &overview);
         output::print(&array.format_element(&row)?)?;
     }
 
     // A service that has a lease is in the array already.
     for (key, service) in &overview.services {
         if overview.is_idle(key) {
-            let diagnosis = diagnoses.get(key);
-            let row = Diagnosed::new(ServiceJson::new(service, diagnosis), diagnosis);
+            let diagnosis = overview.diagnoses.get(key);
+            let row = Diagnosed::new(ServiceJson::new(service, diagnosis), key, &overview);
             output::print(&array.format_element(&row)?)?;
         }
     }

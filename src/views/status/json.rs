@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{idle_state, state_of_service};
-use crate::health::Diagnosis;
+use crate::health::{Diagnosis, Overview};
 use crate::lock::{Key, to_millis};
 use crate::output::text::rfc3339;
 use crate::records::{Job, Service};
@@ -17,15 +17,21 @@ pub(crate) struct Diagnosed<'a, T> {
     diagnosis: Option<String>,
     problem: Option<&'a str>,
     next_step: Option<String>,
+    failed_host: Option<&'a str>,
+    failed_status: Option<u8>,
 }
 
 impl<'a, T> Diagnosed<'a, T> {
-    pub(crate) fn new(row: T, diagnosis: Option<&'a Diagnosis>) -> Self {
+    pub(crate) fn new(row: T, key: &'a Key, overview: &'a Overview) -> Self {
+        let diagnosis = overview.diagnoses.get(key);
+        let failure = overview.facts(key).last_failure();
         Self {
             row,
             diagnosis: diagnosis.map(|diagnosis| diagnosis.kind.to_string()),
             problem: diagnosis.map(|diagnosis| &*diagnosis.headline),
             next_step: diagnosis.map(Diagnosis::advice),
+            failed_host: failure.and_then(|run| run.host),
+            failed_status: failure.and_then(|run| run.exit),
         }
     }
 }

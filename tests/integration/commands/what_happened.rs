@@ -14,6 +14,19 @@ const NIGHTLY: &str = "--every '0 2 * * *' --tries 1";
 const CHECK: &str = "crontab -l | dblock crontab --check";
 
 #[test]
+fn the_json_of_status_has_the_host_and_the_status_of_a_failed_run() {
+    let fleet = Fleet::embedded();
+    fleet.at("01-04 02:00").exits_with(NIGHTLY, 3);
+    let failed = &fleet.dblock("status --json").json()[0];
+    assert!(failed["failed_host"].is_string(), "{failed}");
+    assert_eq!(failed["failed_status"], 3);
+
+    fleet.at("01-05 02:00").exits_with(NIGHTLY, 0);
+    let well = &fleet.dblock("status --json").json()[0];
+    assert!(well["failed_host"].is_null() && well["failed_status"].is_null());
+}
+
+#[test]
 fn a_wait_that_runs_out_says_that_it_gave_up() {
     let store = TestStore::embedded();
     store.shell("dblock acquire -k k --ttl 1h").run().code(0);

@@ -125,6 +125,17 @@ fn a_key_that_is_not_here_gets_the_names_of_its_hosts() {
 }
 
 #[test]
+fn a_misspelled_key_gets_the_nearest_one() {
+    let Some(site) = Site::for_reruns() else {
+        return;
+    };
+    site.run_as("root", "RUN --key report -- job report; true")
+        .code(0);
+    let refused = site.run("dblock rerun reprot").code(78);
+    refused.says(&["did you mean report?"]);
+}
+
+#[test]
 fn cronies_spool_is_searched() {
     let Some(site) = Site::for_reruns() else {
         return;
