@@ -12,4 +12,4 @@ jobs:
   long:
     uses: ./.github/workflows/test.yml
     with:
-      long: true
+      release-parts: '["long"]'

@@ -19,6 +19,11 @@ jobs:
     permissions:
       contents: read
 
+  weekly:
+    uses: ./.github/workflows/weekly.yml
+    permissions:
+      contents: read
+
   libraries:
     uses: ./.github/workflows/libraries.yml
     permissions:
@@ -61,7 +66,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, long, libraries, build]
+    needs: [test, long, weekly, libraries, build]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

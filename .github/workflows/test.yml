@@ -1,5 +1,5 @@
-# Runs the checks for a merge on x86-64 and arm64. The workflow `long` calls it with other commands,
-# and tags get here through the release workflow.
+# Runs the checks for a merge on x86-64 and arm64. The workflows `long` and `weekly` call it
+# with parts of tests/release, and tags get here through the release workflow.
 name: test
 on:
   push:
@@ -7,10 +7,10 @@ on:
   pull_request:
   workflow_call:
     inputs:
-      long:
-        description: Whether to run the nightly tests, and not those for a merge
-        type: boolean
-        default: false
+      release-parts:
+        description: A JSON list of the parts of tests/release to run, in place of the checks for a merge
+        type: string
+        default: ''
 permissions:
   contents: read
 
@@ -20,14 +20,18 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        part: ${{ fromJSON(inputs.long && '["long"]' || '["lints", "tests", "compat"]') }}
+        part: ${{ fromJSON(inputs.release-parts || '["lints", "tests", "compat"]') }}
         # These need to run only once.
         exclude:
           - { runner: ubuntu-24.04-arm, part: lints }
           - { runner: ubuntu-24.04-arm, part: compat }
+          - { runner: ubuntu-24.04-arm, part: soak }
+          - { runner: ubuntu-24.04-arm, part: matrix-key-value }
+          - { runner: ubuntu-24.04-arm, part: matrix-sql }
+          - { runner: ubuntu-24.04-arm, part: packages }
     runs-on: ${{ matrix.runner }}
     # A private repository's runners have only two cores.
-    timeout-minutes: ${{ inputs.long && 180 || 90 }}
+    timeout-minutes: ${{ inputs.release-parts && 180 || 90 }}
     # The tests take their servers from Debian. As the runner's own user, they would skip
     # everything that mounts, switches users or creates namespaces.
     container:
@@ -49,7 +53,7 @@ jobs:
             target/debug
             target/cargo-deny
           key: ${{ matrix.part }}-${{ runner.arch }}-${{ hashFiles('Cargo.*', '.ci/deny', '.github/workflows/test.yml') }}
-      - if: matrix.part == 'compat'
+      - if: matrix.part == 'compat' && !inputs.release-parts
         uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           # The latest release's program, which is named after its commit.
@@ -61,10 +65,10 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends iproute2 nodejs procps python3
           rustup component add clippy rustfmt
-      - if: matrix.part != 'long'
+      - if: ${{ !inputs.release-parts }}
         run: .ci/run ${{ matrix.part }}
-      # tests/matrix, which tests/long calls, starts MySQL only on x86-64. It gets 8.0 with micromamba.
-      - if: matrix.part == 'long' && runner.arch == 'X64'
+      # tests/matrix, which tests/long calls too, starts MySQL only on x86-64. It gets some servers with micromamba.
+      - if: inputs.release-parts && runner.arch == 'X64'
         uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with:
           init-shell: none
@@ -72,5 +76,9 @@ jobs:
       # tests/long also runs the tests as an ordinary user, to whom Ubuntu's kernel denies namespaces.
       - if: matrix.part == 'long'
         run: sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
-      - if: matrix.part == 'long'
-        run: ${{ runner.arch == 'X64' && 'tests/long' || 'tests/run --long' }}
+      - if: matrix.part == 'packages'
+        run: |
+          apt-get install -y --no-install-recommends debootstrap make mariadb-server musl-tools rpm
+          rustup target add "$(uname -m)-unknown-linux-musl"
+      - if: inputs.release-parts
+        run: ${{ runner.arch == 'X64' && format('tests/release {0}', matrix.part) || 'tests/run --long' }}

@@ -164,11 +164,25 @@ fn the_example_of_a_service_is_a_valid_command() {
 }
 
 #[test]
-fn a_release_needs_the_tests_for_a_merge_and_the_nightly_ones() {
+fn a_release_needs_the_tests_of_each_merge_night_and_week() {
     let workflow = read(".github/workflows/release.yml");
     let (_, publish) = workflow.split_once("\n  publish:").expect("the job");
-    assert!(publish.trim_start().starts_with("needs: [test, long, "));
-    assert!(read(".github/workflows/long.yml").contains("schedule:"));
+    assert!(
+        publish
+            .trim_start()
+            .starts_with("needs: [test, long, weekly, ")
+    );
+
+    let scheduled = ["long", "weekly"].map(|name| read(&format!(".github/workflows/{name}.yml")));
+    assert!(scheduled.iter().all(|it| it.contains("schedule:")));
+
+    let script = read("tests/release");
+    let left_out: Vec<_> = script
+        .lines()
+        .filter_map(|line| line.strip_prefix("part ")?.split(' ').next())
+        .filter(|part| !scheduled.concat().contains(&format!("\"{part}\"")))
+        .collect();
+    assert_eq!(left_out, ["ci", "matrix-platforms"]);
 }
 
 #[test]
