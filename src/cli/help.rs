@@ -122,9 +122,8 @@ const FIRST_STEPS: &str = "  \
   dblock status                            show the jobs and their problems
   dblock alert                             report new problems, for cron to mail
 
-  A converted crontab entry; write it on one line:
-  0 2 * * *  dblock run --every '0 2 * * *' --key report \\
-             --keep-output -- /opt/report.sh
+  A converted crontab entry:
+  0 2 * * * dblock run --every '0 2 * * *' --key etl --keep-output -- ./etl.sh
 
   A worker that should always be running on one host:
   dblock run --service --key worker --ttl 2m -- /opt/worker";
