@@ -53,7 +53,8 @@ impl Acquisition {
         if start.trigger.rerun().is_some() {
             return None;
         }
-        Some(self.started + start.time_until_period()?)
+        // `self.started` is from before the time of day was read, so a wait from there would end too soon.
+        Some(self.first_call_at + start.time_until_period()?)
     }
 
     pub(super) fn check_in_or_acquire_at_once(&mut self, now: Tick) -> Step {

@@ -1,6 +1,7 @@
 //! What the caller does around a pause: report an outage, and take a turn at the store.
 
 use super::*;
+use crate::records::StartId;
 use crate::schedule::Every;
 
 fn length_of_outage(machine: &Acquisition, now: Tick) -> Option<Duration> {
@@ -76,4 +77,16 @@ fn an_unscheduled_job_needs_no_turn_at_the_store() {
     let end = machine.wake_at().expect("a moment");
     let timer = [AcquireEvent::Timer];
     assert!(machine.needs_turn_before(&timer, end).is_none());
+}
+
+#[test]
+fn the_time_before_the_first_call_does_not_shorten_the_wait_for_an_overlapping_runs_period() {
+    let every = crate::cli::parse_every("* * * * *").expect("a schedule");
+    let mut start = ScheduledStart::new(every, 58_000);
+    start.identity.id = StartId::new(1, true);
+    let wanted = wanted(WaitLimit::None).with_scheduled_start(start);
+
+    let rng = AcquireRng::with_seed(7);
+    let (machine, _) = Acquisition::begin_already_waiting(wanted, rng, at(0), at(100));
+    assert_eq!(machine.wake_at(), Some(at(2100)));
 }
