@@ -166,7 +166,7 @@ fn describe_failover(
     let since = format_time_with_zone(last_start, overview.now);
     let places: Vec<_> = moved
         .iter()
-        .map(|(by, keys)| format!("{by} has run {}", list_first_names(keys)))
+        .map(|(by, keys)| format!("{by} has started {}", list_first_names(keys)))
         .collect();
     let mut text = format!(
         "{host} has not been seen since {since}. In its place, {}. A job that needs files from \

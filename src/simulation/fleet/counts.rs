@@ -147,7 +147,7 @@ fn a_host_that_is_lost_for_a_week_is_one_message() {
     let sent = summaries_of_two_hosts(vec![(MONDAY, off.clone())]);
     assert_eq!(sent.len(), 1, "{sent:?}");
     assert!(sent[0].contains("web-1 has not been seen"));
-    assert!(sent[0].contains("In its place, web-2 has run report"));
+    assert!(sent[0].contains("In its place, web-2 has started report"));
 
     // The oracle requires the notice just as soon if the host dies during its run.
     let during_run = MONDAY + 4 * HOUR + 3 * SECOND;

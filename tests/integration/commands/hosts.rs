@@ -288,7 +288,9 @@ fn a_failover_is_reported_once_a_week_unless_the_first_host_starts_another_job()
 
         let fleet = fleet.at(&format!("01-{day:02} 12:00"));
         let alert = fleet.dblock("alert --match dump").code(0);
-        let is_told = alert.text().contains("In its place, web-2 has run dump.");
+        let is_told = alert
+            .text()
+            .contains("In its place, web-2 has started dump.");
         assert_eq!(is_told, has_notice, "day {day}: {alert:?}");
     }
 }

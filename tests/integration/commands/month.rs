@@ -237,7 +237,7 @@ impl Month<'_> {
         let text = self.play_until("14 23:00").expect(&["suspected info"]);
         assert!(
             text.starts_with("INFO: web-1 has not been seen since ")
-                && text.contains("web-2 has run dump, report"),
+                && text.contains("web-2 has started dump, report"),
             "{text}"
         );
         self.fleet.dblock("retire --host web-1").code(0);
