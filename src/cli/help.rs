@@ -93,7 +93,7 @@ const RUN_OPTION_GROUPS: &[(&str, &str)] = &[
 ];
 
 /// The number of lines of its examples that `dblock run -h` shows, with the heading.
-const SHORT_EXAMPLE_LINES: usize = 8;
+const SHORT_EXAMPLE_LINES: usize = 7;
 
 /// The width of the lists that are laid out here. clap wraps its own to fit the terminal.
 const LIST_WIDTH: usize = 80;
@@ -122,8 +122,8 @@ const FIRST_STEPS: &str = "  \
   dblock status                            show the jobs and their problems
   dblock alert                             report new problems, for cron to mail
 
-  A converted crontab entry:
-  0 2 * * * dblock run --every '0 2 * * *' --key etl --keep-output -- ./etl.sh
+  A converted crontab entry, after its time fields:
+  dblock run --every '0 2 * * *' --key report --keep-output -- /opt/report.sh
 
   A worker that should always be running on one host:
   dblock run --service --key worker --ttl 2m -- /opt/worker";
