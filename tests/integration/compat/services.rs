@@ -5,7 +5,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal::SIGTERM;
 
 use super::hosts::{Host, Pairing, Store};
-use super::stored::hand_over;
+use super::stored::{assert_same_fields, hand_over};
 
 pub(super) fn the_record_of_a_service_stays(pairing: Pairing) {
     let write = |writer: &Host| {
@@ -15,7 +15,7 @@ pub(super) fn the_record_of_a_service_stays(pairing: Pairing) {
     hand_over(pairing, write, |writer, reader, written| {
         let row = reader.row("k");
         assert_eq!(row["kind"], "service");
-        assert_eq!(row, written);
+        assert_same_fields(&[written], &[row], reader);
 
         reader.call("run -k k --service false").run().code(1);
         assert_eq!(writer.row("k")["state"], "stopped");

@@ -224,10 +224,10 @@ pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
             let messages = Vec::from_iter(printed.iter().filter(|text| !text.is_empty()));
             let expected = usize::from(number < notified_changes);
             assert_eq!(messages.len(), expected, "{printed:?}");
-            assert!(
-                messages.iter().all(|text| text.starts_with(words)),
-                "{printed:?}"
-            );
+            // 0.6.0 puts no severity in front.
+            let severity = if *status == 0 { "INFO: " } else { "CRITICAL: " };
+            let has_words = |text: &&String| text.trim_start_matches(severity).starts_with(words);
+            assert!(messages.iter().all(has_words), "{printed:?}");
         }
     });
 }

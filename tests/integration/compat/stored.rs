@@ -94,7 +94,7 @@ fn listed_rows(host: &Host, line: &str, count: usize) -> Vec<Value> {
 }
 
 /// Compares the fields that both versions print. `surface` ensures that none is removed.
-fn assert_same_fields(written: &[Value], read: &[Value], reader: &Host) {
+pub(super) fn assert_same_fields(written: &[Value], read: &[Value], reader: &Host) {
     for (written, read) in written.iter().zip(read) {
         for (field, value) in written.as_object().expect("an object") {
             if let Some(seen) = read.get(field)
