@@ -166,13 +166,16 @@ fn a_host_is_rebooted_only_after_its_jobs_have_ended() {
     let runbook = recipe_in(TASKS, "Reboot one host")[0];
     let script = format!(
         "dblock run --key report -- report.sh &\n\
-         until grep -qs report \"$CALLS\"; do /bin/sleep 0.05; done\n{runbook}"
+         until grep -qs report \"$CALLS\"; do kill -0 $! || exit; /bin/sleep 0.05; done\n\
+         {runbook}"
     );
     // Other tests have dblock processes too.
     let own_processes = "exec unshare -r --pid --fork --mount-proc --kill-child sh -c \"$SCRIPT\"";
     let session = host.call(own_processes).env("SCRIPT", script).start();
     wait::until("the runbook to wait", || {
-        wait::check(host.store.file("calls.waits").exists(), host.calls())
+        // A run that fails, or a runbook that does not wait, is not a matter of a slow machine.
+        session.assert_running();
+        wait::check(host.store.file("calls.waits").exists(), session.facts())
     });
     gate.open();
     session.wait().code(0);
