@@ -45,7 +45,8 @@ pub(crate) struct Timetable {
 pub(crate) struct Declaration {
     /// A checksum of what identifies its crontab.
     pub crontab: u32,
-    /// When its times became known, if that was not through an invocation.
+    /// When its times became known, if that was not through an invocation. If their next due time already
+    /// had a success, it is that due time.
     pub since: Option<StoreTime>,
     /// A checksum of the host's name, while only one host has declared the job.
     #[serde(skip_serializing_if = "is_default")]

@@ -271,7 +271,7 @@ impl Job {
                 let at = self.now;
                 self.times.last_overdue_edit = Some(OverdueEdit { at, missed });
             } else {
-                declaration.since = Some(from);
+                declaration.since = Some(self.start_of_expectation(&every, entry.grace, from));
             }
 
             let start = ScheduledStart::starting_at(every, self.now.taken_as_host_time());
@@ -286,6 +286,27 @@ impl Job {
         self.options.at_most_once |= entry.at_most_once && entry.has_calendar();
         if let Some(after) = &entry.after {
             self.options.after.clone_from(after);
+        }
+    }
+
+    /// Returns the moment after which new times expect runs. That is `from`, unless their next due time is so
+    /// close to a success at the old ones that hosts will skip it.
+    fn start_of_expectation(
+        &self,
+        every: &Every,
+        grace: Option<Duration>,
+        from: StoreTime,
+    ) -> StoreTime {
+        let Every::Calendar(calendar) = every else {
+            return from;
+        };
+        let due = calendar.next_after(from);
+        let mut start = ScheduledStart::starting_at(every.clone(), due.taken_as_host_time());
+        start.policy.grace = grace;
+        if self.has_recorded_success(&start) {
+            due
+        } else {
+            from
         }
     }
 
@@ -404,6 +425,40 @@ mod tests {
         declare_on(&mut key, "web-1", AT_HALF_PAST, 110);
         assert_eq!(key.state(110).first_open_due_time(), at(150));
         assert_eq!(key.state(110).last_host(), Some("web-1"));
+    }
+
+    #[test]
+    fn a_new_time_that_shares_the_last_success_is_not_missed() {
+        const AT_20_PAST: &str = "20 * * * *";
+        let mut key = TestKey::with_successes(&[60]);
+        // Each host declares its own crontab.
+        for (host, minute) in [("web-1", 70), ("web-2", 75)] {
+            declare_on(&mut key, host, &format!("CRON_TZ=UTC {AT_20_PAST}"), minute);
+        }
+
+        let skipped = key.arrive(&fixtures::start_of_line("web-1", AT_20_PAST, 80));
+        assert!(skipped.skip_reason.is_some());
+        assert!(!key.state(139).is_overdue());
+        assert_eq!(key.state(139).first_open_due_time(), at(140));
+        assert!(key.state(156).is_overdue());
+
+        key.run(&fixtures::start_of_line("web-1", AT_20_PAST, 140), 0);
+        assert_eq!(key.state(141).gaps.last, None);
+    }
+
+    #[test]
+    fn a_new_time_that_gets_its_own_run_is_expected() {
+        let at_20_past = |grace| DeclaredJob {
+            grace,
+            ..job("CRON_TZ=UTC 20 * * * *")
+        };
+        let short_grace = Some(Duration::from_secs(10 * 60));
+        for (status, grace) in [(1, None), (0, short_grace)] {
+            let mut key = TestKey::with_successes(&[0]);
+            key.run(&hourly(60), status);
+            declare_job(&mut key, "web-1", &at_20_past(grace), 70);
+            assert!(key.state(139).is_overdue(), "{status}, {grace:?}");
+        }
     }
 
     #[test]
