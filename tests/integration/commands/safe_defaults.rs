@@ -4,6 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
 use crate::support::fleet::{Fleet, on_every_fleet};
+use crate::support::outcome::once_answered;
 use crate::support::store::TestStore;
 use crate::support::{on_sql_stores, wait};
 
@@ -72,7 +73,8 @@ fn a_test_lease_that_is_left_behind_is_no_trouble(fleet: &Fleet) {
     let trial = format!("dblock-doctor-{}", uuid::Uuid::new_v4());
     let job = format!("dblock-doctor-{}", fleet.key);
     for key in [&trial, &job] {
-        fleet.dblock(&format!("acquire -k {key} --ttl 2s")).code(0);
+        let acquire = format!("acquire -k {key} --ttl 2s");
+        once_answered(wait::LIMIT, || fleet.dblock(&acquire)).code(0);
     }
     wait::until("both leases to expire", || {
         let status = fleet.dblock(&format!("status {job} --expired --json"));

@@ -64,7 +64,7 @@ mv /usr/sbin/sendmail.new /usr/sbin/sendmail
 
 echo ready
 # As the first process, the shell collects the orphans. They all die with it.
-sleep 600 & wait
+sleep 1800 & wait
 "#;
 
 /// Some kernels add idle tunnels to each namespace, so this lists only the interfaces that are up.
