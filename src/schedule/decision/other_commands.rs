@@ -1,6 +1,7 @@
 //! Tells a job's own runs from other commands that take its key without `--every`, for example to
 //! avoid overlapping with it. Only the job's own success may end its trouble.
 
+use super::due::MINUTE;
 use crate::lock::{Claimant, Entry};
 use crate::records::{Job, JobIdentity};
 
@@ -39,10 +40,48 @@ impl Job {
             (None, Some(_)) => None,
         };
         if entry.succeeded() && known_since.is_some() {
-            entry.grant_time() >= known_since
+            entry.grant_time() >= known_since && !self.is_recorded_success(entry)
         } else {
             let last_run = self.last_run();
             last_run.is_none_or(|run| entry.grant.token > run.token)
         }
+    }
+
+    /// Returns whether a successful entry is the run that the schedule has as its last success.
+    ///
+    /// The history dates a grant back from the release, which reaches the store after the schedule's record.
+    /// So a run that was shorter than that delay seems to have begun after its own success.
+    fn is_recorded_success(&self, entry: &Entry) -> bool {
+        self.last_success_in_schedule().is_some_and(|(_, at)| {
+            entry.grant.token <= self.last_ended_token()
+                && self.last_duration() == Some(entry.held)
+                && entry.grant_time() < Some(at + MINUTE)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, exited, hourly, lease, now, start};
+
+    #[test]
+    fn a_quick_success_with_a_slow_release_stays_the_jobs_after_its_command_is_edited() {
+        let mut key = TestKey::default();
+        key.run(&hourly(60), 0);
+        key.run(&start("web-1", "new-report", 120), 3);
+        let job = key.state(121);
+
+        let success = |token, minutes, millis_later| Entry {
+            acquired_at: Some(now(60).day + millis_later),
+            ..exited(&lease(token, minutes), 0)
+        };
+        assert!(!job.is_own_command(&success(1, 0, 200).claimant));
+        assert!(!job.is_later_run_of_other_command(&success(1, 0, 200)));
+
+        // These differ from it in their order, their length and their time.
+        assert!(job.is_later_run_of_other_command(&success(3, 0, 200)));
+        assert!(job.is_later_run_of_other_command(&success(1, 1, 200)));
+        assert!(job.is_later_run_of_other_command(&success(1, 0, 600_000)));
     }
 }
