@@ -441,7 +441,7 @@ fn write_daily_jobs(host: &TestStore<'_>, count: u32) -> String {
 }
 
 #[test]
-fn slow_a_listing_may_take_longer_than_the_timeout_on_redis() {
+fn alone_a_listing_may_take_longer_than_the_timeout_on_redis() {
     let (server, host) = (Redis::start(&[]), TestStore::embedded());
     let run = |line: &str, url: &str| {
         let shell = host.shell(line).env("DBLOCK_URL", url);
