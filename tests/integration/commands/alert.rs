@@ -244,7 +244,7 @@ fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
         assert!(!status.text().contains(diagnosis), "{status:?}");
         fleet.dblock("retire $K").code(77);
     };
-    let has_history = fleet.url == fleet.store.url();
+    let has_history = fleet.has_history();
     for options in [HOURLY, "--once"] {
         if options == HOURLY || has_history {
             fleet.fails(options);
@@ -323,7 +323,7 @@ fn the_metrics_call_a_key_unknown_only_if_the_store_can_tell(fleet: &Fleet) {
     assert!(fleet.runs(HOURLY));
     fleet.dblock("run --key $K-plain true").code(0);
 
-    let has_history = fleet.url == fleet.store.url();
+    let has_history = fleet.has_history();
     assert_eq!(known(""), Some(true));
     assert_eq!(known("-plain"), has_history.then_some(true));
     assert_eq!(known("-mistyped"), has_history.then_some(false));

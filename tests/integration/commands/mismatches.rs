@@ -332,7 +332,7 @@ fn job_and_hook_get_their_due_times(fleet: &Fleet) {
     let (due, last_due) = times.split_once(',').expect("two times");
     assert_eq!([&report["due"], &report["last_due"]], [due, last_due]);
 
-    if fleet.url == fleet.store.url() {
+    if fleet.has_history() {
         let history = fleet.dblock("history --json $K").json();
         assert_eq!(
             [0, 1, 2].map(|run| &history[run]["due"]),

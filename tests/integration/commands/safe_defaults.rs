@@ -92,7 +92,7 @@ fn a_test_lease_that_is_left_behind_is_no_trouble(fleet: &Fleet) {
     fleet.dblock(&format!("status {trial} --check")).code(0);
 
     // The other tests share the key-value servers, and `alert` and `gc` act on all keys.
-    if fleet.url == fleet.store.url() {
+    if fleet.has_history() {
         for command in ["alert", "gc", "history", "status --all"] {
             assert_not_named(command);
         }

@@ -78,8 +78,7 @@ fn metrics_cover_a_job_that_is_not_named(fleet: &Fleet) {
     assert_eq!(value("dblock_key_hosts"), Some(1.0));
     assert_eq!(value("dblock_last_success_timestamp_seconds"), None);
 
-    let has_history = fleet.url == fleet.store.url();
-    let expected = if has_history {
+    let expected = if fleet.has_history() {
         [Some(2.0), Some(1.0)]
     } else {
         [None; 2]

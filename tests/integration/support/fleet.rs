@@ -130,6 +130,13 @@ impl<'server> Fleet<'server> {
         Self::at_url(SERVER.url("schedules"))
     }
 
+    /// Returns whether the store keeps a history, which the key-value stores do not.
+    pub(crate) fn has_history(&self) -> bool {
+        ["sqlite", "mysql", "postgres"]
+            .iter()
+            .any(|scheme| self.url.starts_with(scheme))
+    }
+
     /// Sets the clock to a day and a time, which is in winter unless it ends with `+02`.
     pub(crate) fn at(&self, time: &str) -> &Self {
         let offset = if time.contains('+') { "" } else { "+01" };

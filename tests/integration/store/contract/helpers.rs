@@ -158,3 +158,14 @@ pub(super) fn assert_remaining(row: &Holder, ttl: Ttl, sent: Tick) {
     let passed = clock::now() - sent;
     assert!(row.remaining + passed + ROUNDING >= ttl.get(), "{row:?}");
 }
+
+/// Repeats a call while the store reports a conflict, as dblock does. In a cluster, one of two
+/// concurrent writes to a row is rolled back.
+#[track_caller]
+pub(super) fn with_retries<T>(mut call: impl FnMut() -> Result<T, StoreError>) -> T {
+    let answer = wait::until("an answer", || match call() {
+        Err(StoreError::Transient(text)) => Err(text.to_string()),
+        answer => Ok(answer),
+    });
+    answer.expect("an answer")
+}

@@ -15,7 +15,7 @@ use dblock::internal::system::clock;
 use super::fixtures::StoreFixture;
 use super::helpers::{
     Call, DONE, ROUNDING, acquire, assert_remaining, assert_untouched, await_expiry, busy, extend,
-    key, long, lost, only, release, request, rows, seconds,
+    key, long, lost, only, release, request, rows, seconds, with_retries,
 };
 use crate::support::skip::skipped;
 use crate::support::{assert_in_time, assert_promise, wait};
@@ -60,10 +60,7 @@ pub(super) fn timing_one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixt
 
 /// Releases, and retries if the store is busy.
 fn release_with_retries(store: &mut dyn Backend, grant: &Grant) {
-    let answer = wait::until("a release", || match store.release(grant, DONE, None) {
-        Err(StoreError::Transient(text)) => Err(text.to_string()),
-        answer => Ok(answer.expect("an answer")),
-    });
+    let answer = with_retries(|| store.release(grant, DONE, None));
     assert_eq!(answer, Released::Released);
 }
 

@@ -9,7 +9,7 @@ use dblock::internal::schedule::begin_overlapping_run;
 use jiff::Timestamp;
 
 use super::fixtures::StoreFixture;
-use super::helpers::{acquire, long, request};
+use super::helpers::{acquire, long, request, with_retries};
 
 const HOSTS: u16 = 6;
 const FIRST_SHARED_SLOT: u16 = 60_000;
@@ -43,7 +43,7 @@ pub(super) fn one_of_many_simultaneous_starts_begins_an_overlapping_run(
             let threads = Vec::from_iter(starts.into_iter().map(|(store, grant)| {
                 scope.spawn(move || {
                     barrier.wait();
-                    begin_overlapping_run(store.as_mut(), &grant, fields).expect("an answer")
+                    with_retries(|| begin_overlapping_run(store.as_mut(), &grant, fields))
                 })
             }));
             let answers = threads.into_iter().map(|it| it.join().expect("no panic"));

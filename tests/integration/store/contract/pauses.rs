@@ -9,7 +9,7 @@ use dblock::internal::lock::{Claimant, Holder, Owner, PAUSE_TTL, Pauser, State};
 use dblock::internal::store::Backend;
 
 use super::fixtures::StoreFixture;
-use super::helpers::{key, only, rows};
+use super::helpers::{key, only, rows, with_retries};
 
 const AN_HOUR: Duration = Duration::from_secs(3600);
 
@@ -24,15 +24,11 @@ fn pauser() -> Pauser {
 }
 
 fn change(store: &mut dyn Backend, name: &str, change: PauseChange, by: &Pauser) {
-    store
-        .change_pause(&[key(name)], change, by)
-        .expect("an answer");
+    with_retries(|| store.change_pause(&[key(name)], change, by));
 }
 
 fn block_as_operator(store: &mut dyn Backend, name: &str, length: Option<Duration>) {
-    store
-        .block(&key(name), length, &Claimant::default())
-        .expect("a block");
+    with_retries(|| store.block(&key(name), length, &Claimant::default()));
 }
 
 #[track_caller]
@@ -147,7 +143,7 @@ pub(super) fn a_pause_undoes_no_concurrent_block_or_unblock(fixture: &dyn StoreF
             if operator_blocks {
                 block_as_operator(operator.as_mut(), name, Some(AN_HOUR));
             } else {
-                operator.unblock(&key(name)).expect("an answer");
+                with_retries(|| operator.unblock(&key(name)));
             }
         });
 

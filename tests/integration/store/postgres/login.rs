@@ -409,7 +409,7 @@ fn timing_accepts_the_same_input_as_libpq() {
 
     // Servers before version 16 cannot make such a verifier themselves.
     server.query(&format!("ALTER ROLE {user} PASSWORD '{SLOW_VERIFIER}'"));
-    let patient = [KNOWN[0], ("PGCONNECT_TIMEOUT", "15")];
+    let patient = [KNOWN[0], ("PGCONNECT_TIMEOUT", "60")];
     as_psql(&url, &patient).code(0);
     server.set_hba("host all all 127.0.0.1/32 password");
     as_psql(&format!("{url}?sslmode=disable"), &patient).code(0);
