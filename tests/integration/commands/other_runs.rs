@@ -1,7 +1,7 @@
 //! Runs that belong to a scheduled job without being that job: a one-off command under its key, and a
 //! lock that the job takes for a step.
 
-use nix::sys::signal::Signal::SIGKILL;
+use nix::sys::signal::Signal::{SIGKILL, SIGSTOP};
 
 use crate::support::fleet::{Fleet, NIGHTLY, due_half_a_day_ago};
 use crate::support::running::Running;
@@ -77,10 +77,15 @@ fn the_death_of_a_one_off_command_advises_no_rerun_of_the_finished_job() {
 fn the_death_of_an_inner_lock_is_a_warning_only_inside_a_scheduled_job() {
     for (options, severity, status) in [("--every 1d", "warning", 1), ("", "critical", 2)] {
         let fleet = Fleet::on(TestStore::on_one_server());
-        let inner = "dblock run --key $K -- sh -c 'echo $$; exec sleep 600'";
-        let line = format!("dblock run --key outer {options} --pass-credentials -- {inner}");
-        let mut outer = fleet.shell(&line).start();
-        let job = outer.job();
+        let script = "echo $$; exec dblock run --key $K -- sh -c 'echo $$; exec sleep 600'";
+        let line =
+            format!(r#"dblock run --key outer {options} --pass-credentials -- sh -c "$SCRIPT""#);
+        let mut outer = fleet.shell(&line).env("SCRIPT", script).start();
+        let tree = outer.processes(2);
+        let (inner, job) = (tree[0], tree[1]);
+        // A dblock that outlived its job, however briefly, would release the lock.
+        outer.signal(SIGSTOP);
+        inner.signal(SIGKILL);
         crash(outer);
         wait::until("the job to die", || {
             wait::check(!job.is_alive(), String::new())
