@@ -3,7 +3,7 @@
 use super::violations::{Kind, Violation};
 use crate::simulation::fleet::crontabs::mistake::{Mistake, TWO_JOBS};
 use crate::simulation::fleet::crontabs::record::StoryRecord;
-use crate::simulation::fleet::crontabs::story::{END, Intent, Story};
+use crate::simulation::fleet::crontabs::story::{END, Intent, Start, Story};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
 /// Something that people or monitoring were told, and when.
@@ -291,14 +291,21 @@ fn check_not_tried(record: &StoryRecord) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks that a host is reported only as lost, after days without a start. No story has a stale crontab.
+/// Checks that a host is reported only as lost: after days without a start, or after an hour if another
+/// host has started the job since. No story has a stale crontab.
 fn check_suspected_hosts(story: &Story, record: &StoryRecord) -> Result<(), Violation> {
     for (at, host, text) in &record.suspected_hosts {
         // A host's record may be an hour or two behind, and lacks a start that is in progress.
-        let days = at - 4 * DAY + 3 * HOUR..at - MINUTE;
-        let mut starts = story.starts.iter();
-        let was_seen = starts.any(|it| it.line.host.name == *host && days.contains(&it.at));
-        if was_seen || !text.contains("has not been seen") {
+        let mut own = story.starts.iter().filter(|it| it.line.host.name == *host);
+        let last = own.rfind(|it| it.at < at - MINUTE).map_or(0, |it| it.at);
+        let is_lost = if text.contains("In its place") {
+            let is_substitute = |it: &&Start| it.line.host.name != *host;
+            let mut substitutes = story.starts.iter().filter(is_substitute);
+            at - last > HOUR && substitutes.any(|it| (last..*at).contains(&it.at))
+        } else {
+            at - last > 4 * DAY - 3 * HOUR
+        };
+        if !is_lost || !text.contains("has not been seen") {
             return Warning { at: *at, text }.violates((5, "a host is suspected without a cause"));
         }
     }
