@@ -189,6 +189,8 @@ fn fleets_that_were_once_misjudged_keep_the_rules() {
     check_seeds(swarm::draw_with_odd_host, &[5_000_004]);
     // An early rerun between two outages of all hosts.
     check_seeds(swarm::draw_with_reruns, &[63]);
+    // A rerun of an interval that is still running at cron's next start.
+    check_seeds(swarm::draw_with_reruns, &[7_001_074]);
     // A late failure after a success.
     check_seeds(swarm::draw_with_overlap, &[103]);
 }
